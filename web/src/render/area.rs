@@ -36,6 +36,16 @@ impl Area {
         Point::new(self.left + self.width / 2.0, self.top + self.height / 2.0)
     }
 
+    /// Returns the point at `x` and at a share of its height.
+    pub(crate) fn at(self, x: f64, share: f64) -> Point {
+        Point::new(x, self.top + share * self.height)
+    }
+
+    /// Returns a column of it that is centred on `x`.
+    pub(crate) fn column(self, x: f64, width: f64) -> Self {
+        Self { left: x - width / 2.0, width, ..self }
+    }
+
     /// Returns the top left and bottom right corners.
     pub(crate) fn corners(self) -> (Point, Point) {
         (Point::new(self.left, self.top), Point::new(self.right(), self.bottom()))

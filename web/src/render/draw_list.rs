@@ -59,102 +59,100 @@ impl Point {
     }
 }
 
-/// A semantic colour. The style sheet defines its value for each theme.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub enum Token {
+/// Declares `Token` from one list of its variants and their CSS custom properties.
+macro_rules! tokens {
+    ($($(#[$doc:meta])* $name:ident = $property:literal,)*) => {
+        /// A semantic colour. The style sheet defines its value for each theme.
+        #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+        pub enum Token {
+            $($(#[$doc])* $name,)*
+            /// The colour of a node, by its index in the palette.
+            Member(u8),
+            /// Text on that colour.
+            OnMember(u8),
+        }
+
+        impl Token {
+            /// Every token but the colours of nodes.
+            pub const ALL: [Self; 27] = [$(Self::$name),*];
+
+            /// Returns the CSS custom property that holds the colour.
+            #[must_use]
+            pub const fn property(self) -> &'static str {
+                match self {
+                    $(Self::$name => $property,)*
+                    Self::Member(index) => MEMBER_PROPERTIES[index as usize % MEMBER_PROPERTIES.len()],
+                    Self::OnMember(0 | 5) => "--on-disc",
+                    Self::OnMember(_) => "--on-member",
+                }
+            }
+        }
+    };
+}
+
+const MEMBER_PROPERTIES: [&str; Token::MEMBER_COLOURS as usize] =
+    ["--member0", "--member1", "--member2", "--member3", "--member4", "--member5", "--member6", "--member7"];
+
+tokens! {
     /// The background of the stage.
-    Stage,
+    Stage = "--stage",
     /// Primary text.
-    Ink,
+    Ink = "--ink",
     /// Secondary text.
-    Ink2,
+    Ink2 = "--ink2",
     /// Captions and axes.
-    Ink3,
+    Ink3 = "--ink3",
     /// Lanes.
-    Faint,
+    Faint = "--faint",
     /// Grid and idle links.
-    Fainter,
+    Fainter = "--fainter",
     /// A replica of the selected key.
-    Node,
+    Node = "--node",
     /// Any other node.
-    Node2,
+    Node2 = "--node2",
     /// A letter on a replica of the selected key.
-    OnNode,
+    OnNode = "--on-node",
     /// A letter on any other node.
-    OnDisc,
+    OnDisc = "--on-disc",
     /// Text on a band segment, or on a block of the same colour.
-    OnSegment,
+    OnSegment = "--ink",
     /// A band segment.
-    Segment,
+    Segment = "--segment",
     /// The adjacent band segment.
-    SegmentAlternate,
+    SegmentAlternate = "--segment-alternate",
     /// A client's operation: fill.
-    Client,
+    Client = "--client",
     /// A client's operation: line.
-    ClientLine,
+    ClientLine = "--client-line",
     /// A replica write: fill.
-    Copy,
+    Copy = "--copy",
     /// A replica write: line. Also suspicion.
-    CopyLine,
+    CopyLine = "--copy-line",
     /// A hint: fill.
-    Hint,
+    Hint = "--hint",
     /// A hint: line.
-    HintLine,
+    HintLine = "--hint-line",
     /// Repair and transfer: fill.
-    Repair,
+    Repair = "--repair",
     /// Repair and transfer: line.
-    RepairLine,
+    RepairLine = "--repair-line",
     /// Gossip and probes.
-    Gossip,
+    Gossip = "--gossip",
     /// Lost, cut, dead.
-    Lost,
+    Lost = "--lost",
     /// A quorum that is met.
-    Quorum,
+    Quorum = "--quorum",
     /// The outline of filled marks in the light theme.
-    Outline,
+    Outline = "--outline",
     /// Future events.
-    Future,
+    Future = "--future",
     /// The hatching over unreachable lanes.
-    Hatch,
-    /// The colour of a node, by its index in the palette.
-    Member(u8),
-    /// Text on that colour.
-    OnMember(u8),
+    Hatch = "--hatch",
 }
 
 impl Token {
     /// The number of colours for nodes.
     pub const MEMBER_COLOURS: u8 = 8;
-    /// Every token but the colours of nodes.
-    pub const ALL: [Self; 27] = [
-        Self::Stage,
-        Self::Ink,
-        Self::Ink2,
-        Self::Ink3,
-        Self::Faint,
-        Self::Fainter,
-        Self::Node,
-        Self::Node2,
-        Self::OnNode,
-        Self::OnDisc,
-        Self::OnSegment,
-        Self::Segment,
-        Self::SegmentAlternate,
-        Self::Client,
-        Self::ClientLine,
-        Self::Copy,
-        Self::CopyLine,
-        Self::Hint,
-        Self::HintLine,
-        Self::Repair,
-        Self::RepairLine,
-        Self::Gossip,
-        Self::Lost,
-        Self::Quorum,
-        Self::Outline,
-        Self::Future,
-        Self::Hatch,
-    ];
 
     /// Returns every token.
     pub fn all() -> impl Iterator<Item = Self> {
@@ -167,54 +165,6 @@ impl Token {
     #[must_use]
     pub const fn is_on_mark(self) -> bool {
         matches!(self, Self::Stage | Self::OnNode | Self::OnDisc | Self::OnSegment | Self::OnMember(_))
-    }
-
-    /// Returns the CSS custom property that holds the colour.
-    #[must_use]
-    pub const fn property(self) -> &'static str {
-        match self {
-            Self::Stage => "--stage",
-            Self::Ink | Self::OnSegment => "--ink",
-            Self::Ink2 => "--ink2",
-            Self::Ink3 => "--ink3",
-            Self::Faint => "--faint",
-            Self::Fainter => "--fainter",
-            Self::Node => "--node",
-            Self::Node2 => "--node2",
-            Self::OnNode => "--on-node",
-            Self::OnDisc => "--on-disc",
-            Self::Segment => "--segment",
-            Self::SegmentAlternate => "--segment-alternate",
-            Self::Client => "--client",
-            Self::ClientLine => "--client-line",
-            Self::Copy => "--copy",
-            Self::CopyLine => "--copy-line",
-            Self::Hint => "--hint",
-            Self::HintLine => "--hint-line",
-            Self::Repair => "--repair",
-            Self::RepairLine => "--repair-line",
-            Self::Gossip => "--gossip",
-            Self::Lost => "--lost",
-            Self::Quorum => "--quorum",
-            Self::Outline => "--outline",
-            Self::Future => "--future",
-            Self::Hatch => "--hatch",
-            Self::Member(index) => {
-                let names = [
-                    "--member0",
-                    "--member1",
-                    "--member2",
-                    "--member3",
-                    "--member4",
-                    "--member5",
-                    "--member6",
-                    "--member7",
-                ];
-                names[index as usize % names.len()]
-            }
-            Self::OnMember(0 | 5) => "--on-disc",
-            Self::OnMember(_) => "--on-member",
-        }
     }
 }
 

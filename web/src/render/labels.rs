@@ -40,6 +40,11 @@ impl Line {
         Self { token, ..self }
     }
 
+    /// Draws it centred on a point, whatever it covers.
+    pub(crate) fn draw(self, list: &mut DrawList, at: Point) {
+        list.label(at, self.text, self.size, self.weight, Align::Middle, self.token);
+    }
+
     /// Shortens it to a width in pixels.
     pub(crate) fn within(self, width: f64) -> Self {
         Self { text: fit(&self.text, self.size, self.weight, width), ..self }

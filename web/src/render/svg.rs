@@ -83,15 +83,8 @@ fn arc(center: Point, radius: f64, start: f64, end: f64) -> String {
 
 /// Escapes text for XML, since client values are arbitrary.
 fn escaped(text: &str) -> String {
-    let letter = |letter: char| match letter {
-        '&' => "&amp;".into(),
-        '<' => "&lt;".into(),
-        '>' => "&gt;".into(),
-        '"' => "&quot;".into(),
-        control if control.is_control() => " ".into(),
-        other => other.to_string(),
-    };
-    text.chars().map(letter).collect::<String>()
+    let text = text.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;").replace('"', "&quot;");
+    text.replace(char::is_control, " ")
 }
 
 #[cfg(test)]
@@ -132,11 +125,8 @@ mod tests {
         let drawn =
             written(Shape::Hatched(Point::new(10.0, 10.0), Point::new(40.0, 20.0)), Style::stroke(Token::Hatch, 1.0));
         let path: String = drawn.split('"').filter(|value| value.starts_with('M')).collect();
-        let numbers = path
-            .split(['M', 'L', ' '])
-            .filter(|part| !part.is_empty())
-            .map(|part| part.parse::<f64>().expect("a number"));
-        let numbers: Vec<_> = numbers.collect();
+        let parts = path.split(['M', 'L', ' ']).filter(|part| !part.is_empty());
+        let numbers: Vec<f64> = parts.map(|part| part.parse().expect("a number")).collect();
         assert!(numbers.len() >= 16, "{path}");
         for place in numbers.chunks(2) {
             assert!((10.0..=40.0).contains(&place[0]) && (10.0..=20.0).contains(&place[1]), "{place:?}");

@@ -5,8 +5,9 @@ use std::time::Duration;
 use quorate_core::event::Event;
 use quorate_core::sim::player::Update;
 use quorate_core::sim::script::Instruction;
+use quorate_core::sim::{Action, CrashEffect};
 
-use crate::fixture::Fixture;
+use crate::fixture::{Fixture, node};
 use crate::model::Model;
 use crate::render::draw_list::{DrawList, Shape};
 
@@ -22,4 +23,21 @@ pub(super) const fn wait(ms: u64) -> Instruction {
 
 pub(super) fn count(list: &DrawList, is: impl Fn(&Shape) -> bool) -> usize {
     list.marks.iter().filter(|mark| is(&mark.shape)).count()
+}
+
+pub(super) fn crash(name: &str) -> Action {
+    Action::Crash { node: node(name), disk: CrashEffect::Kept }
+}
+
+pub(super) fn split(side: &[&str]) -> Action {
+    Action::Partition { groups: vec![side.iter().map(|name| node(name)).collect()] }
+}
+
+pub(super) fn has_word(list: &DrawList, wanted: &str) -> bool {
+    list.words().any(|word| word == wanted)
+}
+
+#[track_caller]
+pub(super) fn assert_words(list: &DrawList, wanted: &[&str]) {
+    assert!(wanted.iter().all(|word| has_word(list, word)), "{wanted:?} in {:?}", Vec::from_iter(list.words()));
 }

@@ -2,7 +2,7 @@
 
 use quorate_core::sim::player::Command;
 use quorate_core::sim::script::Instruction;
-use quorate_core::sim::{Action, ClientOperation, CrashEffect, Setting};
+use quorate_core::sim::{Action, ClientOperation, Setting};
 
 use super::common::drawing::Size;
 use super::common::sheet::{Sheet, Spot};
@@ -12,7 +12,7 @@ use crate::model::StageView::{Gossip, Merkle, Quorum, Raft, Ring, Versions};
 use crate::model::{Model, Selection, faults};
 use crate::render::draw_list::{Shape, Token};
 use crate::render::text_box::layout_problems;
-use crate::views::testing::wait;
+use crate::views::testing::{crash, split, wait};
 
 const SIZES: [Size; 3] = [Size::new(390.0, 460.0), Size::new(1_000.0, 430.0), Size::new(1_920.0, 850.0)];
 
@@ -38,11 +38,8 @@ fn each_sheet(mut model: Model, check: impl Fn(&Model, &Sheet, &str)) {
             (model.stage, model.topic, model.focus.layers) = (stage, topic.map(key), layers);
             for size in SIZES {
                 let sheet = (catalog::drawing(stage).expect("a drawing").draw)(&model, size, model.playback.now);
-                let case = format!(
-                    "{stage:?} of {} nodes, {topic:?}, {:?}, {size:?}",
-                    model.view.nodes.len(),
-                    model.focus.layers
-                );
+                let (nodes, layers) = (model.view.nodes.len(), &model.focus.layers);
+                let case = format!("{stage:?} of {nodes} nodes, {topic:?}, {layers:?}, {size:?}");
                 assert_eq!(layout_problems(&sheet.list, size.width, size.height, 12.0), [""; 0], "{case}");
                 check(&model, &sheet, &case);
             }
@@ -58,8 +55,6 @@ fn can_touch(sheet: &Sheet, wanted: &Selection) -> bool {
 
 #[test]
 fn every_node_and_client_can_be_touched_and_every_fault_is_visible() {
-    let crash = |name| Action::Crash { node: node(name), disk: CrashEffect::Kept };
-    let split = |names: &[&str]| Action::Partition { groups: vec![names.iter().map(|name| node(name)).collect()] };
     for (sizes, actions, description) in [
         (&[1, 5][..], vec![], None),
         (&[1, 5, 9], vec![crash("A")], None),

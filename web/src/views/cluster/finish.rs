@@ -42,10 +42,8 @@ impl<'a> Cluster<'a> {
         let mut cluster = Self::new(model, size, now, vec![text.into()]);
         let area = cluster.full_strip(size.area());
         let line = |part: &str| Line::detail(part, size.font()).within(area.width - 2.0);
-        cluster.labels.write_at(
-            area.center(),
-            &Vec::from_iter(text.split_inclusive(". ").flat_map(|part| part.split_inclusive(": ")).map(line)),
-        );
+        let parts = text.split_inclusive(". ").flat_map(|part| part.split_inclusive(": "));
+        cluster.labels.write_at(area.center(), &Vec::from_iter(parts.map(line)));
         cluster.finish()
     }
 }

@@ -72,10 +72,8 @@ impl Cluster<'_> {
             if *cut {
                 let gap = (0.8 * self.font / path.length()).min(0.3);
                 list.push(path.part(0.0, 0.5 - gap).shape(), style);
-                list.push(
-                    path.part(0.5 + gap, 1.0).shape(),
-                    if *both_ways { style } else { style.dashed(&[1.5, 4.0]) },
-                );
+                let beyond = if *both_ways { style } else { style.dashed(&[1.5, 4.0]) };
+                list.push(path.part(0.5 + gap, 1.0).shape(), beyond);
                 list.push(Shape::Cross(path.at(0.5), 0.75 * self.font), Style::stroke(Token::Lost, 2.4));
                 self.labels.reserve_disc(path.at(0.5), 0.5 * self.font);
             } else {

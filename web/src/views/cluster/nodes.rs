@@ -9,7 +9,7 @@ use crate::model::faults::HostFault;
 use crate::model::membership::SeenState;
 use crate::model::{Model, NodeStatus, Selection};
 use crate::render::area::Area;
-use crate::render::draw_list::{Align, Point, Shape, Style, Token};
+use crate::render::draw_list::{Point, Shape, Style, Token};
 use crate::render::labels::Line;
 use crate::text::format;
 use crate::views::common::node_badge;
@@ -120,12 +120,8 @@ impl Cluster<'_> {
         let own = [Line::new(name, self.font, 550, Token::Ink)];
         let shown = if lines.is_empty() { &own } else { lines };
         for (row, line) in shown.iter().enumerate() {
-            let Line { text, size, weight, token, .. } = line.clone().within(area.width - 0.4 * self.font);
-            let at = Point::new(
-                area.center().x,
-                area.top + area.height * (0.08 + 0.84 * (row as f64 + 0.5) / shown.len() as f64),
-            );
-            self.sheet.list.label(at, text, size, weight, Align::Middle, token);
+            let at = area.at(area.center().x, 0.08 + 0.84 * (row as f64 + 0.5) / shown.len() as f64);
+            line.clone().within(area.width - 0.4 * self.font).draw(&mut self.sheet.list, at);
         }
         let texts = lines.iter().filter(|line| !line.text.is_empty());
         let description = texts.fold(format!("Client {name}"), |text, line| format!("{text}, {}", line.text));

@@ -42,11 +42,8 @@ impl Cluster<'_> {
             let is_noise = self.is_crowded() && is_background(arrow.kind) || !model.focus.shows_message(arrow.kind);
             let opacity = (4.0 - 4.0 * now.since(at).div_duration_f64(shown_for)).min(1.0);
             let style = Style::stroke(Token::Lost, 2.0).opacity(opacity);
-            (at <= now && opacity > 0.0 && !is_noise && is_chosen(arrow)).then(|| Message {
-                style,
-                label: Label::None,
-                ..of(arrow)
-            })
+            let is_shown = at <= now && opacity > 0.0 && !is_noise && is_chosen(arrow);
+            is_shown.then(|| Message { style, label: Label::None, ..of(arrow) })
         });
         let mut added: Vec<_> =
             losses.take(CROSSES_MAX).chain(flying.into_iter().filter(|_| is_followed).map(of)).collect();
@@ -121,10 +118,8 @@ impl Cluster<'_> {
                 if stays {
                     list.push(path.shape(), style.dashed(&[5.0, 5.0]));
                 }
-                top.push(
-                    Shape::Cross(path.at(1.0), 0.8 * font),
-                    Style::stroke(Token::Lost, 0.17 * font).opacity(style.opacity),
-                );
+                let pen = Style::stroke(Token::Lost, 0.17 * font).opacity(style.opacity);
+                top.push(Shape::Cross(path.at(1.0), 0.8 * font), pen);
                 self.labels.reserve_disc(path.at(1.0), 0.5 * font);
             }
         }

@@ -6,26 +6,22 @@ use quorate_core::view::{Endpoint, NodeView};
 
 use crate::model::{Model, NodeStatus, Selection};
 
-/// The priority of a node, lowest first; `None` if it is not notable.
-type Weight = Option<u8>;
-
 /// Returns the indices of the notable nodes, most important first.
 #[must_use]
 pub fn notable(model: &Model) -> Vec<usize> {
     let selected = selected(model);
     let owners = model.watched_key().map(|key| key.primaries.as_slice()).unwrap_or_default();
-    let weight = |node: &NodeView| -> Weight {
-        match model.standing(node).0 {
-            _ if selected.contains(&node.node.as_str()) => Some(0),
-            _ if model.marked.contains(&node.node) => Some(1),
-            _ if owners.contains(&node.node) => Some(2),
-            NodeStatus::Crashed | NodeStatus::Dead => Some(3),
-            NodeStatus::Suspected => Some(4),
-            _ if model.host_faults(&node.node).next().is_some() => Some(5),
-            _ if node.hints.values().any(|copies| *copies > 0) => Some(6),
-            NodeStatus::NotReady | NodeStatus::Leaving | NodeStatus::Stopped => Some(7),
-            NodeStatus::Alive => None,
-        }
+    // The priority of a node, lowest first; `None` if it is not notable.
+    let weight = |node: &NodeView| match model.standing(node).0 {
+        _ if selected.contains(&node.node.as_str()) => Some(0),
+        _ if model.marked.contains(&node.node) => Some(1),
+        _ if owners.contains(&node.node) => Some(2),
+        NodeStatus::Crashed | NodeStatus::Dead => Some(3),
+        NodeStatus::Suspected => Some(4),
+        _ if model.host_faults(&node.node).next().is_some() => Some(5),
+        _ if node.hints.values().any(|copies| *copies > 0) => Some(6),
+        NodeStatus::NotReady | NodeStatus::Leaving | NodeStatus::Stopped => Some(7),
+        NodeStatus::Alive => None,
     };
     let mut found: Vec<_> =
         model.view.nodes.iter().enumerate().filter_map(|(place, node)| Some((weight(node)?, place))).collect();
@@ -40,7 +36,8 @@ fn selected(model: &Model) -> Vec<&str> {
         Selection::Link(one, other) => vec![one.as_str(), other.as_str()],
         Selection::Event(id) => model.trace.log().find(*id).map(|event| event.node.as_str()).into_iter().collect(),
         Selection::Message(id) => {
-            model.trace.arrow(*id).into_iter().flat_map(|arrow| [&arrow.from, &arrow.to]).filter_map(node_of).collect()
+            let ends = model.trace.arrow(*id).into_iter().flat_map(|arrow| [&arrow.from, &arrow.to]);
+            ends.filter_map(|end| if let Endpoint::Node(node) = end { Some(node.as_str()) } else { None }).collect()
         }
         Selection::Operation(_) => {
             let operation = model.selected_operation();
@@ -48,13 +45,6 @@ fn selected(model: &Model) -> Vec<&str> {
             nodes.flatten().map(NodeId::as_str).collect()
         }
         Selection::Nothing | Selection::Key(_) | Selection::Client(_) => Vec::new(),
-    }
-}
-
-fn node_of(end: &Endpoint) -> Option<&str> {
-    match end {
-        Endpoint::Node(node) => Some(node.as_str()),
-        Endpoint::Client(_) => None,
     }
 }
 

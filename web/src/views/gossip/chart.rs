@@ -30,12 +30,8 @@ pub(super) fn draw(list: &mut DrawList, subject: &Subject<'_>, area: Area, font:
     };
     let name = fit(subject.name().as_str(), font, 700, area.width * 0.45);
     heading(0.0, &format!("“{name} {}”", rumour.update(subject.model)), 700, Token::Ink);
-    heading(
-        1.0,
-        &format!("known to {} of {}", rumour.informed(), format::count(rumour.population, "node")),
-        400,
-        Token::Ink2,
-    );
+    let spread = format!("known to {} of {}", rumour.informed(), format::count(rumour.population, "node"));
+    heading(1.0, &spread, 400, Token::Ink2);
     let left = area.left + text_width("round", font, 400) + font * 0.4;
     let plot =
         Area::between(Point::new(left, area.top + font * 4.0), Point::new(area.right(), area.bottom() - font * 1.5));

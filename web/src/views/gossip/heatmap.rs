@@ -29,22 +29,18 @@ pub(super) fn draw(sheet: &mut Sheet, model: &Model, area: Area, font: f64) {
         _ => group[0].node.to_string(),
     };
     let names: Vec<_> = groups.iter().map(name).collect();
-    let empty_row = |row: &&[NodeView]| -> Vec<Block> {
-        groups.iter().map(|column| Block { all: row.len() * column.len(), ..Block::default() }).collect()
-    };
-    let mut rows: Vec<_> = groups.iter().map(empty_row).collect();
+    let mut rows = vec![vec![Block::default(); groups.len()]; groups.len()];
     for ((observer, subject), belief) in &model.membership().notable {
         rows[observer / each][subject / each].count(*subject, *belief);
     }
     for (row, blocks) in rows.iter().enumerate() {
         for (column, block) in blocks.iter().enumerate() {
             let at = Point::new(corner.x + column as f64 * side, corner.y + row as f64 * side);
-            block.draw(&mut sheet.list, at, side);
-            sheet.spots.push(Spot::area(
-                Area::new(at.x, at.y, side, side),
-                format!("{} about {}: {}.", names[row], names[column], block.description()),
-                block.worst.map_or(Selection::Nothing, |(_, at)| Selection::Node(nodes[at].node.clone())),
-            ));
+            let all = groups[row].len() * groups[column].len();
+            block.draw(&mut sheet.list, at, side, all);
+            let description = format!("{} about {}: {}.", names[row], names[column], block.description(all));
+            let selects = block.worst.map_or(Selection::Nothing, |(_, at)| Selection::Node(nodes[at].node.clone()));
+            sheet.spots.push(Spot::area(Area::new(at.x, at.y, side, side), description, selects));
         }
     }
     let below = Area::between(Point::new(corner.x, corner.y + space), Point::new(corner.x + space, area.bottom()));
@@ -68,9 +64,8 @@ fn label_suspects(list: &mut DrawList, nodes: &[NodeView], rows: &[Vec<Block>], 
 }
 
 /// The counts of states in a block.
-#[derive(Default)]
+#[derive(Clone, Default)]
 struct Block {
-    all: usize,
     down: usize,
     suspect: usize,
     dead: usize,
@@ -93,9 +88,9 @@ impl Block {
         }
     }
 
-    fn draw(&self, list: &mut DrawList, at: Point, side: f64) {
+    fn draw(&self, list: &mut DrawList, at: Point, side: f64, all: usize) {
         let (far, gap) = (Point::new(at.x + side, at.y + side), 0.5);
-        let ground = if self.down == self.all { Token::Fainter } else { Token::Segment };
+        let ground = if self.down == all { Token::Fainter } else { Token::Segment };
         list.push(Shape::Rect(at, Point::new(far.x - gap, far.y - gap)), Style::fill(ground));
         // Height encodes the state without colour: full for dead, half for suspect, a line for the rest.
         let (height, token, some) = match self {
@@ -104,12 +99,12 @@ impl Block {
             Self { other: 1.., .. } => (0.2, Token::Gossip, self.other),
             _ => return,
         };
-        let width = (side * some as f64 / self.all as f64).max(side * 0.35);
+        let width = (side * some as f64 / all as f64).max(side * 0.35);
         let bar = Point::new(at.x, far.y - side * height);
         list.push(Shape::Rect(bar, Point::new(at.x + width - gap, far.y - gap)), Style::fill(token));
     }
 
-    fn description(&self) -> String {
+    fn description(&self, all: usize) -> String {
         let parts = [
             (self.dead, "declared dead"),
             (self.suspect, "suspected"),
@@ -118,6 +113,6 @@ impl Block {
         ];
         let counts: Vec<_> =
             parts.iter().filter(|(count, _)| *count > 0).map(|(count, word)| format!("{count} {word}")).collect();
-        if counts.is_empty() { "all alive".into() } else { format!("of {} cells, {}", self.all, format::list(&counts)) }
+        if counts.is_empty() { "all alive".into() } else { format!("of {all} cells, {}", format::list(&counts)) }
     }
 }

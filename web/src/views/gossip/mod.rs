@@ -54,8 +54,8 @@ fn draw(model: &Model, size: Size, now: Time) -> Sheet {
     });
     let probe = (focus.shows(&PROBES) && rumour.is_none()).then(|| Probe::current(model, subject.name())).flatten();
     let mut cluster = Cluster::new(model, size, now, words::lines(&subject, probe.as_ref()));
-    let parts = Parts::of(&mut cluster, size);
-    if let Some(area) = parts.circle {
+    let [circle, matrix, chart] = areas(&mut cluster, size);
+    if let Some(area) = circle {
         circle::draw(&mut cluster, &subject, area, focus.shows(&INCARNATIONS));
         if let Some(rumour) = rumour {
             arrows::add_rumour(&mut cluster, &subject, rumour);
@@ -66,51 +66,43 @@ fn draw(model: &Model, size: Size, now: Time) -> Sheet {
             cluster.link_all();
         }
     }
-    if let Some(area) = parts.matrix {
+    if let Some(area) = matrix {
         matrix::draw(&mut cluster.sheet, &subject, area, font);
     }
-    if let Some(area) = parts.chart {
+    if let Some(area) = chart {
         chart::draw(&mut cluster.sheet.list, &subject, area, font);
     }
     cluster.finish()
 }
 
-/// The areas of the parts that are chosen and fit.
-struct Parts {
-    circle: Option<Area>,
-    matrix: Option<Area>,
-    chart: Option<Area>,
-}
-
-impl Parts {
-    fn of(cluster: &mut Cluster<'_>, size: Size) -> Self {
-        let (font, focus) = (size.font(), &cluster.model.focus);
-        let all = size.area().inset(font * 0.5, font * 0.5);
-        let (mut has_matrix, mut has_chart) = (focus.shows(&MATRIX), focus.shows(&ROUNDS));
-        let has_circle = [NODES, PROBES, RUMOUR].iter().any(|layer| focus.shows(layer)) || !(has_matrix || has_chart);
-        if has_circle && size.is_narrow() {
-            has_matrix &= size.height >= 500.0;
-            has_chart &= size.height >= 420.0;
-        } else if has_circle && has_matrix {
-            has_chart &= size.height >= 280.0;
-        }
-        let (circle, rest) = match (has_circle, has_matrix || has_chart) {
-            (false, _) => (None, cluster.full_strip(all)),
-            (true, false) => (Some(all), all),
-            (true, true) if size.is_narrow() => {
-                let (top, bottom) = all.split_rows(if has_matrix { 0.64 } else { 0.68 }, font * 0.5);
-                (Some(top), bottom)
-            }
-            (true, true) => {
-                let (left, right) = all.split_columns(0.66, font);
-                (Some(left), right.inset(font * 0.5, 0.0))
-            }
-        };
-        let (matrix, chart) = match (has_matrix && has_chart, rest.width > rest.height * 1.5) {
-            (false, _) => (rest, rest),
-            (true, true) => rest.split_columns(0.5, font),
-            (true, false) => rest.split_rows(0.56, font),
-        };
-        Self { circle, matrix: has_matrix.then_some(matrix), chart: has_chart.then_some(chart) }
+/// Returns the areas of the circle, the matrix and the chart, if they are chosen and fit.
+fn areas(cluster: &mut Cluster<'_>, size: Size) -> [Option<Area>; 3] {
+    let (font, focus) = (size.font(), &cluster.model.focus);
+    let all = size.area().inset(font * 0.5, font * 0.5);
+    let (mut has_matrix, mut has_chart) = (focus.shows(&MATRIX), focus.shows(&ROUNDS));
+    let has_circle = [NODES, PROBES, RUMOUR].iter().any(|layer| focus.shows(layer)) || !(has_matrix || has_chart);
+    if has_circle && size.is_narrow() {
+        has_matrix &= size.height >= 500.0;
+        has_chart &= size.height >= 420.0;
+    } else if has_circle && has_matrix {
+        has_chart &= size.height >= 280.0;
     }
+    let (circle, rest) = match (has_circle, has_matrix || has_chart) {
+        (false, _) => (None, cluster.full_strip(all)),
+        (true, false) => (Some(all), all),
+        (true, true) if size.is_narrow() => {
+            let (top, bottom) = all.split_rows(if has_matrix { 0.64 } else { 0.68 }, font * 0.5);
+            (Some(top), bottom)
+        }
+        (true, true) => {
+            let (left, right) = all.split_columns(0.66, font);
+            (Some(left), right.inset(font * 0.5, 0.0))
+        }
+    };
+    let (matrix, chart) = match (has_matrix && has_chart, rest.width > rest.height * 1.5) {
+        (false, _) => (rest, rest),
+        (true, true) => rest.split_columns(0.5, font),
+        (true, false) => rest.split_rows(0.56, font),
+    };
+    [circle, has_matrix.then_some(matrix), has_chart.then_some(chart)]
 }

@@ -35,7 +35,7 @@ pub(super) struct Rumour<'a> {
     /// The receipts of the running nodes that have it, by node. The subject has one if it is the origin.
     pub(super) receipts: BTreeMap<usize, Receipt>,
     /// The number of other nodes that agree with it, but have no receipt.
-    pub(super) knew_already: usize,
+    knew_already: usize,
     /// The number of running nodes besides the subject.
     pub(super) population: usize,
 }

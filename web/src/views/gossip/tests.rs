@@ -4,7 +4,7 @@ use quorate_core::event::{Event, EventKind};
 use quorate_core::membership::{Change, ChangeCause, ChangeKind, State};
 use quorate_core::sim::player::{Command, Update};
 use quorate_core::sim::script::{EventPattern, Instruction, Trigger};
-use quorate_core::sim::{Action, CrashEffect, Setting};
+use quorate_core::sim::{Action, Setting};
 use quorate_core::view::ProcessState;
 
 use super::probe::Kind;
@@ -14,7 +14,7 @@ use crate::model::{Selection, member};
 use crate::render::draw_list::{Shape, Token};
 use crate::render::text_box::layout_problems;
 use crate::views::common::sheet::{Outline, Spot};
-use crate::views::testing::{count, model_with, wait};
+use crate::views::testing::{count, crash, model_with, split, wait};
 
 const DESK: Size = Size::new(816.0, 446.0);
 
@@ -29,13 +29,11 @@ fn fact(run: &Run, name: &str) -> String {
     words::facts(&run.model).0.remove(name).unwrap_or_else(|| panic!("no fact {name}"))
 }
 
-fn until(event: Trigger, count: u16) -> Instruction {
-    let (peer, count) = (Some(node("B")), Some(count));
-    Instruction::Until(EventPattern { event, node: None, peer, message: None, key: None, count })
-}
-
-fn crash() -> Instruction {
-    Instruction::Do(Action::Crash { node: node("B"), disk: CrashEffect::Kept })
+/// Crashes B, and runs until so many nodes suspect it.
+fn suspected(nodes: u8, by: u16) -> Run {
+    let (event, peer, count) = (Trigger::Suspected, Some(node("B")), Some(by));
+    let until = Instruction::Until(EventPattern { event, node: None, peer, message: None, key: None, count });
+    run(nodes, vec![wait(1_000), Instruction::Do(crash("B")), until])
 }
 
 fn received(number: u32, at: &str, about: &str, kind: ChangeKind, from: Option<&str>) -> Event {
@@ -52,7 +50,7 @@ fn sheet(model: &Model, size: Size) -> Sheet {
 #[test]
 fn a_failed_probe_has_the_helpers_and_nacks_that_the_prober_counted() {
     for nodes in [2, 3, 6] {
-        let run = run(nodes, vec![wait(1_000), crash(), until(Trigger::Suspected, 1)]);
+        let run = suspected(nodes, 1);
         let (event, change) = run.model.trace.log().member_changes().next_back().expect("B is suspected");
         let probe = Probe::current(&run.model, &node("B")).expect("a probe has failed");
         let count = |kind| u8::try_from(probe.messages.iter().filter(|sent| sent.kind == kind).count()).expect("few");
@@ -64,7 +62,7 @@ fn a_failed_probe_has_the_helpers_and_nacks_that_the_prober_counted() {
 
 #[test]
 fn a_ping_req_is_recognised_before_it_arrives() {
-    let mut run = run(6, vec![wait(1_000), crash(), until(Trigger::Suspected, 1)]);
+    let mut run = suspected(6, 1);
     let helpers = fact(&run, "helpers");
     let probe = Probe::current(&run.model, &node("B")).expect("a probe has failed");
     let request = probe.messages.iter().find(|sent| sent.kind == Kind::PingReq).expect("helpers were asked");
@@ -75,8 +73,7 @@ fn a_ping_req_is_recognised_before_it_arrives() {
 
 #[test]
 fn a_refutation_is_known_to_nodes_that_never_suspected() {
-    let split = Action::Partition { groups: vec![vec![node("A"), node("B")]] };
-    let (split, heal) = (Instruction::Do(split), Instruction::Do(Action::Heal));
+    let (split, heal) = (Instruction::Do(split(&["A", "B"])), Instruction::Do(Action::Heal));
     let mut run = run(5, vec![split, wait(12_000), heal, Instruction::Settle]);
     for name in ["A", "B", "C", "D", "E"] {
         run.model.selection = Selection::Node(node(name));
@@ -87,7 +84,7 @@ fn a_refutation_is_known_to_nodes_that_never_suspected() {
 
 #[test]
 fn rounds_are_counted_even_if_all_fit_into_one_gossip_interval() {
-    let mut run = run(12, vec![wait(1_000), crash(), until(Trigger::Suspected, 11)]);
+    let mut run = suspected(12, 11);
     let rumour = Subject::of(&run.model).and_then(|subject| subject.rumour).expect("B is suspected");
     assert_eq!((rumour.informed(), rumour.population, rumour.informed_by(0)), (11, 11, 1));
     assert!((2..=5).contains(&rumour.rounds()), "{} rounds", rumour.rounds());
@@ -186,7 +183,7 @@ fn every_label_and_spot_fits_every_canvas() {
     let mut models: Vec<_> = [1, 2, 3, 5, 8, 9, 13, 26, 64, 1_000].map(real_cluster).into();
     models.push(model(cluster(64)));
     for nodes in [5, 8] {
-        let mut run = run(nodes, vec![wait(1_000), crash(), until(Trigger::Suspected, 4)]);
+        let mut run = suspected(nodes, 4);
         models.push(run.model.clone());
         run.model.focus.layers = Some([PROBES, MATRIX].map(|layer| layer.name.to_owned()).into());
         models.push(run.model);

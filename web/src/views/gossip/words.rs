@@ -1,5 +1,7 @@
 //! The view as text: its text alternative, the descriptions of its spots, and the facts that demos quote.
 
+use std::collections::BTreeMap;
+
 use quorate_core::id::NodeId;
 use quorate_core::membership::{ChangeCause, ChangeKind, GOSSIP_FANOUT};
 
@@ -61,32 +63,19 @@ pub(super) fn node(subject: &Subject<'_>, observer: usize) -> String {
 /// Returns a line of text for each subject that not every observer sees as alive.
 fn disagreements(model: &Model) -> Vec<String> {
     let nodes = &model.view.nodes;
-    let mut lines = Vec::new();
     // The observers of each subject, grouped by state.
-    let mut by_subject: Vec<Vec<(SeenState, Vec<&NodeId>)>> = vec![Vec::new(); nodes.len()];
+    let mut subjects: BTreeMap<&NodeId, BTreeMap<SeenState, Vec<&NodeId>>> = BTreeMap::new();
     for ((observer, subject), belief) in &model.membership().notable {
-        let (Some(viewer), Some(by_belief)) = (nodes.get(*observer), by_subject.get_mut(*subject)) else {
-            continue;
-        };
-        if matches!(belief, SeenState::Own | SeenState::Down) {
-            continue;
-        }
-        match by_belief.iter_mut().find(|(known, _)| known == belief) {
-            Some((_, by)) => by.push(&viewer.node),
-            None => by_belief.push((*belief, vec![&viewer.node])),
+        let Some((observer, subject)) = nodes.get(*observer).zip(nodes.get(*subject)) else { continue };
+        if !matches!(belief, SeenState::Own | SeenState::Down) {
+            subjects.entry(&subject.node).or_default().entry(*belief).or_default().push(&observer.node);
         }
     }
-    for (node, by_belief) in nodes.iter().zip(&by_subject) {
-        let parts: Vec<_> = by_belief
-            .iter()
-            .map(|(belief, by)| match by.as_slice() {
-                few if few.len() <= 6 => format!("{} for {}", model.seen_as(&node.node, *belief), format::list(few)),
-                many => format!("{} for {} others", model.seen_as(&node.node, *belief), many.len()),
-            })
-            .collect();
-        if !parts.is_empty() && lines.len() < WORDS_MAX {
-            lines.push(format!("{}: {}.", node.node, parts.join("; ")));
-        }
+    let names = |by: &[&NodeId]| if by.len() <= 6 { format::list(by) } else { format!("{} others", by.len()) };
+    let mut lines = Vec::new();
+    for (node, beliefs) in subjects.into_iter().take(WORDS_MAX) {
+        let parts = beliefs.iter().map(|(belief, by)| format!("{} for {}", model.seen_as(node, *belief), names(by)));
+        lines.push(format!("{node}: {}.", Vec::from_iter(parts).join("; ")));
     }
     if lines.is_empty() {
         lines.push("Every running node sees all the others as alive.".into());

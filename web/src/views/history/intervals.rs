@@ -34,41 +34,34 @@ pub enum Verdict {
 }
 
 impl Verdict {
+    /// Returns its label, its symbol and its CSS class.
+    const fn look(self) -> [&'static str; 3] {
+        match self {
+            Self::Open => ["in flight", "…", "open"],
+            Self::Fine => ["ok", "✓", "fine"],
+            Self::Several => ["siblings", "≠", "warn"],
+            Self::Old => ["stale read", "↺", "warn"],
+            Self::Failed => ["failed", "×", "bad"],
+            Self::Broken => ["violation", "!", "bad"],
+        }
+    }
+
     /// Returns a short label.
     #[must_use]
     pub const fn word(self) -> &'static str {
-        match self {
-            Self::Open => "in flight",
-            Self::Fine => "ok",
-            Self::Several => "siblings",
-            Self::Old => "stale read",
-            Self::Failed => "failed",
-            Self::Broken => "violation",
-        }
+        self.look()[0]
     }
 
     /// Returns a symbol that conveys the verdict without colour.
     #[must_use]
     pub const fn sign(self) -> &'static str {
-        match self {
-            Self::Open => "…",
-            Self::Fine => "✓",
-            Self::Several => "≠",
-            Self::Old => "↺",
-            Self::Failed => "×",
-            Self::Broken => "!",
-        }
+        self.look()[1]
     }
 
     /// Returns the CSS class.
     #[must_use]
     pub const fn class(self) -> &'static str {
-        match self {
-            Self::Open => "open",
-            Self::Fine => "fine",
-            Self::Several | Self::Old => "warn",
-            Self::Failed | Self::Broken => "bad",
-        }
+        self.look()[2]
     }
 
     /// Determines the verdict on an operation.
@@ -175,14 +168,8 @@ fn sentence(model: &Model, operation: &OperationView) -> String {
         Some(ended) => format!("took {}", format::duration(ended.since(operation.started_at))),
         None => "still running".into(),
     };
-    format!(
-        "{}: {} {} at {}, {took}: {}",
-        operation.client,
-        format::operation_verb(operation),
-        operation.key,
-        format::moment(operation.started_at),
-        Verdict::of(model, operation).word()
-    )
+    let (verb, at) = (format::operation_verb(operation), format::moment(operation.started_at));
+    format!("{}: {verb} {} at {at}, {took}: {}", operation.client, operation.key, Verdict::of(model, operation).word())
 }
 
 /// Returns the operation that a key press moves to: the previous or next in the row, or the nearest in the row above or
@@ -215,7 +202,6 @@ mod tests {
     use crate::fixture::{cluster, event, key};
     use quorate_core::causality::Dot;
     use quorate_core::id::ActorId;
-    use quorate_core::sim::player::Update;
     use quorate_core::sim::{Invariant, Violation};
 
     type OperationRow<'a> = (u64, &'a str, u64, Option<u64>, Option<OutcomeView>);
@@ -241,11 +227,8 @@ mod tests {
             (3, "alice", 2_100, Some(2_150), done()),
             (4, "alice", 2_320, None, None),
         ]));
-        let rows: Vec<_> = history
-            .rows
-            .iter()
-            .map(|row| (row.client.as_str(), row.intervals.iter().map(|interval| interval.id).collect::<Vec<_>>()))
-            .collect();
+        let ids = |row: &Row| Vec::from_iter(row.intervals.iter().map(|interval| interval.id));
+        let rows: Vec<_> = history.rows.iter().map(|row| (row.client.as_str(), ids(row))).collect();
         assert_eq!(rows, [("alice", vec![2, 4]), ("alice", vec![3]), ("bob", vec![1])]);
         for row in &history.rows {
             assert!(row.intervals.windows(2).all(|pair| pair[0].left + pair[0].width <= pair[1].left + 1e-9));
@@ -280,16 +263,15 @@ mod tests {
         let mut fixture = cluster(3).put(7, Some(OutcomeView::Written)).put(8, Some(OutcomeView::Written));
         let request = event(1, None, 2_400, "A", EventKind::Stored { key: key("cart") });
         fixture.view.operations[0].event = Some(request.id);
-        let mut frame = fixture.frame(vec![request, event(2, Some(1), 2_400, "A", minted)]);
-        frame.violations = vec![Violation {
+        let mut model =
+            crate::views::testing::model_with(fixture, vec![request, event(2, Some(1), 2_400, "A", minted)]);
+        model.violations = vec![Violation {
             invariant: Invariant::AcknowledgedIsKept,
             at: Time::from_ms(2_400),
             key: Some(key("cart")),
             dot: Some(dot),
             detail: "no node has it".into(),
         }];
-        let mut model = Model::default();
-        model.absorb(Update::Frame(frame), 0.0);
         let verdicts: Vec<_> = model.operations.values().map(|operation| Verdict::of(&model, operation)).collect();
         assert_eq!(verdicts, [Verdict::Broken, Verdict::Fine]);
     }

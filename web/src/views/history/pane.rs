@@ -28,11 +28,9 @@ pub fn HistoryPane(props: &StageProps) -> Html {
     let onkeydown = {
         let (dispatch, history) = (props.tell.clone(), history.clone());
         move |event: KeyboardEvent| {
-            let Some(goal) = intervals::step(&history, selected, &event.key())
-                .filter(|_| is_arrow(&event.key()) && !is_within(&event, ".spot-menu"))
-            else {
-                return;
-            };
+            let is_arrow =
+                (event.key().starts_with("Arrow") || event.key() == "End") && !is_within(&event, ".spot-menu");
+            let Some(goal) = intervals::step(&history, selected, &event.key()).filter(|_| is_arrow) else { return };
             event.prevent_default();
             dispatch.emit(ViewMsg::Select(Selection::Operation(goal)));
             focus_on(".intervals [aria-current='true']");
@@ -97,7 +95,3 @@ fn MenuButton(props: &ClientProps) -> Html {
 
 const VERDICTS: [Verdict; 6] =
     [Verdict::Fine, Verdict::Several, Verdict::Old, Verdict::Failed, Verdict::Broken, Verdict::Open];
-
-fn is_arrow(key: &str) -> bool {
-    matches!(key, "ArrowLeft" | "ArrowRight" | "ArrowUp" | "ArrowDown" | "End")
-}

@@ -105,17 +105,12 @@ impl<'a> Descent<'a> {
         let key = model.watched_key().filter(|key| self.nodes().iter().all(|node| key.primaries.contains(node)))?;
         let replicas = self.nodes().each_ref().map(|node| {
             let replica = key.replicas.iter().find(|replica| replica.node == *node);
-            EntryState {
-                versions: replica.map(|replica| replica.versions.clone()).unwrap_or_default(),
-                ..EntryState::default()
-            }
+            let versions = replica.map(|replica| replica.versions.clone()).unwrap_or_default();
+            EntryState { versions, ..EntryState::default() }
         });
         let leaf = TreeNode::leaf_at(Position::of(&key.key)).index();
-        replicas.iter().any(|replica| !replica.versions.is_empty()).then(|| ComparedKey {
-            key: key.key.clone(),
-            leaf,
-            replicas,
-        })
+        let is_held = replicas.iter().any(|replica| !replica.versions.is_empty());
+        is_held.then(|| ComparedKey { key: key.key.clone(), leaf, replicas })
     }
 
     fn shown_rows(&self, model: &Model) -> Range<usize> {
@@ -176,12 +171,8 @@ impl<'a> Descent<'a> {
         let saved = 100 - i64::try_from((100 * sent).div_ceil(all_keys.max(1))).ok()?;
         let recheck = exchange.messages.iter().find(|sent| sent.stage == ExchangeStage::Recheck && sent.is_response);
         let received = recheck.map_or(0, |response| response.items);
-        (keys > 0 && keys.abs_diff(exchange.keys) <= received).then(|| Cost {
-            sent,
-            all_keys,
-            keys,
-            saved: (!root.differs).then_some(saved),
-        })
+        let saved = (!root.differs).then_some(saved);
+        (keys > 0 && keys.abs_diff(exchange.keys) <= received).then_some(Cost { sent, all_keys, keys, saved })
     }
 }
 
@@ -230,13 +221,8 @@ fn children(trees: [&MerkleView; 2], level: u8, parent: u16) -> Vec<Cell> {
         let nodes = trees.map(|tree| find(tree, level, index));
         let digests = nodes.map(|node| node.map(|node| node.digest.as_str()));
         let keys = nodes.map(|node| node.map_or(0, |node| node.keys));
-        Cell {
-            index,
-            hashes: digests.map(|digest| digest.map(shorten)),
-            keys,
-            differs: digests[0] != digests[1],
-            entry: None,
-        }
+        let hashes = digests.map(|digest| digest.map(shorten));
+        Cell { index, hashes, keys, differs: digests[0] != digests[1], entry: None }
     };
     if level == 0 {
         return vec![cell(0)];

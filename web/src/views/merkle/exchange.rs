@@ -72,17 +72,11 @@ pub(super) fn draw_cost(list: &mut DrawList, cost: &Cost, layout: &Layout) {
         Some(percent @ ..0) => format!(", {}% more", -percent),
         Some(0) | None => String::new(),
     };
-    let keys = format::count(cost.keys, "key");
+    let keys = format!("{}{}", if cost.keys > 1 { "all " } else { "" }, format::count(cost.keys, "key"));
     let all_keys = if is_narrow { keys } else { format!("{keys} with values") };
     let bars = [
         ("anti-entropy".to_owned(), cost.sent, saved, Token::Repair, Token::RepairLine),
-        (
-            format!("{}{all_keys}", if cost.keys > 1 { "all " } else { "" }),
-            cost.all_keys,
-            String::new(),
-            Token::Faint,
-            Token::Ink2,
-        ),
+        (all_keys, cost.all_keys, String::new(), Token::Faint, Token::Ink2),
     ];
     let left = bars.iter().map(|bar| text_width(&bar.0, font, 600) + 1.2 * font).fold(layout.centers[0], f64::max);
     let amount_width = font * if cost.sent * 2 > cost.all_keys { 13.5 } else { 6.5 };

@@ -13,12 +13,8 @@ pub(super) struct Layout {
     pub(super) centers: [f64; 2],
     pub(super) tree_width: f64,
     pub(super) box_height: f64,
-    /// The middle of the nodes' names.
-    pub(super) names_y: f64,
     /// The lower edge of the space for the trees.
     pub(super) bottom: f64,
-    /// The middle of the line for a note.
-    pub(super) note_y: f64,
     top: f64,
     row_pitch: f64,
 }
@@ -32,18 +28,9 @@ impl Layout {
         let (top, bottom, box_height) = (3.3 * font, size.height - footer - 0.3 * font, BOX_HEIGHT * font);
         // The last row has a word below it.
         let extent = bottom - top - box_height - 1.6 * font;
-        Self {
-            size,
-            font,
-            centers: [size.center().x - offset, size.center().x + offset],
-            tree_width,
-            box_height,
-            names_y: 1.7 * font,
-            bottom,
-            note_y: size.height - font,
-            top,
-            row_pitch: (extent / (rows.max(2) - 1) as f64).min(4.0 * box_height),
-        }
+        let centers = [size.center().x - offset, size.center().x + offset];
+        let row_pitch = (extent / (rows.max(2) - 1) as f64).min(4.0 * box_height);
+        Self { size, font, centers, tree_width, box_height, bottom, top, row_pitch }
     }
 
     /// Returns the upper edge of a row of boxes.

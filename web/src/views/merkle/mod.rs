@@ -63,7 +63,7 @@ fn draw(model: &Model, size: Size, now: Time) -> Sheet {
         exchange::draw_cost(&mut cluster.sheet.list, &cost, &layout);
     }
     if let Some(note) = note {
-        let at = Point::new(size.center().x, layout.note_y);
+        let at = Point::new(size.center().x, size.height - font);
         let at = if descent.rows.len() > 1 { at } else { size.center() };
         cluster.sheet.list.label(at, fit(&note, font, 400, size.width - font), font, 400, Align::Middle, Token::Ink2);
     }

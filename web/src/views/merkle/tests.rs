@@ -1,6 +1,5 @@
 //! Tests of the Merkle drawing, on the simulator's own state.
 
-use std::collections::BTreeSet;
 use std::time::Duration;
 
 use quorate_core::hash::Position;
@@ -13,6 +12,7 @@ use super::*;
 use crate::fixture::{self, cluster, key, node};
 use crate::model::{Selection, StageView};
 use crate::render::text_box::layout_problems;
+use crate::views::testing::assert_words;
 
 const SIZES: [Size; 5] = [
     Size::new(360.0, 300.0),
@@ -28,11 +28,6 @@ fn run_until(world: &mut World, condition: impl Fn(&World) -> bool) {
         assert!(world.now() < deadline, "the condition did not become true in time");
         (0..20).for_each(|_| _ = world.step());
     }
-}
-
-fn run_for(world: &mut World, ms: u64) {
-    let end = world.now() + Duration::from_millis(ms);
-    run_until(world, |world| world.now() >= end);
 }
 
 fn put(world: &mut World, node: &NodeId, key: Key, value: &str) {
@@ -51,10 +46,10 @@ fn cluster_with_stale_cart() -> (World, NodeId) {
     for name in names.filter(|name| Position::of(name).slice() == slice).take(40).chain([key("cart")]) {
         put(&mut world, &replicas[0], name, "a value that is much too long for any box");
     }
-    run_for(&mut world, 500);
+    world.run_until(world.now() + Duration::from_millis(500));
     world.apply(&Action::Partition { groups: vec![vec![replicas[2].clone()]] });
     put(&mut world, &replicas[0], key("cart"), "eggs");
-    run_for(&mut world, 3_000);
+    world.run_until(world.now() + Duration::from_millis(3_000));
     (world, replicas[2].clone())
 }
 
@@ -90,8 +85,7 @@ fn the_view_finds_and_names_the_stale_key_whether_or_not_it_is_selected() {
         let facts = report::facts(&model).0;
         assert_eq!([&*facts["key"], &facts["stale"], &facts["differing"]], ["cart", stale.as_str(), "1"]);
         let sheet = draw(&model, SIZES[3], Time::ZERO);
-        let labels: BTreeSet<&str> = sheet.list.words().collect();
-        assert!(["cart: eggs", "stale", "newer", "roots differ"].iter().all(|label| labels.contains(label)));
+        assert_words(&sheet.list, &["cart: eggs", "stale", "newer", "roots differ"]);
         assert!(sheet.words.iter().any(|line| line.starts_with("cart: ") && line.contains("(stale)")));
         for selects in [Selection::Node(stale.clone()), Selection::Key(key("cart"))] {
             assert!(sheet.spots.iter().any(|spot| spot.selects == selects), "{selects:?}");

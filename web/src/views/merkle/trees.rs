@@ -42,7 +42,7 @@ pub(super) fn draw_names(sheet: &mut Sheet, model: &Model, descent: &Descent<'_>
         let is_abbreviated = format::badge(node.as_str()) != node.as_str();
         let name = is_abbreviated.then(|| fit(node.as_str(), font, 600, layout.tree_width - 3.2 * font));
         let width = 2.0 * radius + name.as_ref().map_or(0.0, |name| 0.5 * font + text_width(name, font, 600));
-        let (left, y) = (center - width / 2.0, layout.names_y);
+        let (left, y) = (center - width / 2.0, 1.7 * font);
         badge(sheet, model, node, Point::new(left + radius, y), radius);
         if let Some(name) = name {
             sheet.list.label(Point::new(left + width, y), name, font, 600, Align::End, Token::Ink);
@@ -52,29 +52,22 @@ pub(super) fn draw_names(sheet: &mut Sheet, model: &Model, descent: &Descent<'_>
 
 /// Draws the rows that are shown.
 pub(super) fn draw(sheet: &mut Sheet, descent: &Descent<'_>, layout: &Layout) {
-    let mut parent_offset = None;
     for number in descent.shown.clone() {
-        let row = &descent.rows[number];
-        let slots = slots(row, layout);
+        let slots = slots(&descent.rows[number], layout);
         for side in 0..2 {
             let tree_row = TreeRow { descent, layout, number, side };
-            if let Some(offset) = parent_offset {
-                tree_row.draw_edges(&mut sheet.list, offset, &slots);
+            if number > descent.shown.start {
+                tree_row.draw_edges(&mut sheet.list, followed_offset(&descent.rows[number - 1], layout), &slots);
             }
             slots.iter().for_each(|slot| tree_row.draw_box(sheet, slot));
         }
         draw_row_name(&mut sheet.list, descent, layout, number);
-        parent_offset = followed_slot(row, &slots).map(|slot| slot.offset);
     }
 }
 
 /// Returns the distance of the box on the path from the middle of its tree.
 pub(super) fn followed_offset(row: &Row, layout: &Layout) -> f64 {
-    followed_slot(row, &slots(row, layout)).map_or(0.0, |slot| slot.offset)
-}
-
-fn followed_slot<'a>(row: &Row, slots: &'a [Slot]) -> Option<&'a Slot> {
-    slots.iter().find(|slot| slot.cells == [row.followed])
+    slots(row, layout).iter().find(|slot| slot.cells == [row.followed]).map_or(0.0, |slot| slot.offset)
 }
 
 /// Places the boxes of a row: the one on the path, then those that differ, then its neighbours.
@@ -230,10 +223,8 @@ impl TreeRow<'_> {
             }
             _ if slot.is_folded && look == Look::Different => {
                 let differing = self.cells(slot).filter(|cell| cell.differs).count();
-                (
-                    format!("{} more", slot.cells.len()),
-                    format!("{differing} differ{}", if differing == 1 { "s" } else { "" }),
-                )
+                let verb = if differing == 1 { "differs" } else { "differ" };
+                (format!("{} more", slot.cells.len()), format!("{differing} {verb}"))
             }
             _ if slot.is_folded => (format!("{sign}{} more", slot.cells.len()), count),
             None => (format!("{sign}{}", hash.unwrap_or("none")), count),

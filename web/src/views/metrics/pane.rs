@@ -69,13 +69,9 @@ fn markers(model: &Model, start: Time, end: Time) -> Vec<Marker> {
     let whole = end.since(start).as_secs_f64().max(1e-9);
     let steps = model.record.steps.iter().filter(|step| step.at >= start && step.at <= model.playback.now.min(end));
     let actions = steps.filter(|step| !matches!(step.action, Action::Client { .. } | Action::Strong { .. }));
-    actions
-        .map(|step| Marker {
-            at: step.at,
-            x: step.at.since(start).as_secs_f64() / whole * WIDTH,
-            text: story::describe_action(&step.action).unwrap_or_else(|| of_node(&step.action)),
-        })
-        .collect()
+    let text = |action| story::describe_action(action).unwrap_or_else(|| of_node(action));
+    let x = |at: Time| at.since(start).as_secs_f64() / whole * WIDTH;
+    actions.map(|step| Marker { at: step.at, x: x(step.at), text: text(&step.action) }).collect()
 }
 
 /// Describes an action that the story omits because an event reports it.

@@ -1,10 +1,11 @@
 //! Draws the write set and the read set as bands under their nodes, and marks where they overlap.
 
-use super::layout::{Layout, Row};
+use super::layout::Layout;
 use super::scene::Scene;
 use super::sets::{Progress, QuorumSet};
 use super::words;
 use crate::model::Selection;
+use crate::render::area::Area;
 use crate::render::draw_list::{Align, DrawList, Point, Shape, Style, Token};
 use crate::render::text_box::best_fit;
 use crate::text::format;
@@ -19,7 +20,7 @@ pub(super) fn draw_sets(sheet: &mut Sheet, scene: &Scene<'_>, layout: &Layout<'_
     }
 }
 
-fn draw_set(sheet: &mut Sheet, layout: &Layout<'_>, set: &QuorumSet<'_>, row: Row, (fill, line): (Token, Token)) {
+fn draw_set(sheet: &mut Sheet, layout: &Layout<'_>, set: &QuorumSet<'_>, row: Area, (fill, line): (Token, Token)) {
     let runs = runs(layout, |column| set.members.contains(&&layout.columns[column].node));
     let outline = match set.progress {
         Progress::Met => Style::stroke(line, 2.0),
@@ -31,8 +32,8 @@ fn draw_set(sheet: &mut Sheet, layout: &Layout<'_>, set: &QuorumSet<'_>, row: Ro
         sheet.list.line(row.at(pair[0].1, 0.5), row.at(pair[1].0, 0.5), Style::stroke(line, 1.5));
     }
     for (left, right) in runs {
-        let (from, to) = (row.at(left, 0.0), row.at(right, 1.0));
-        let band = Shape::Rounded(from, to, 0.45 * layout.unit);
+        let area = Area { left, width: right - left, ..row };
+        let band = area.rounded(0.45 * layout.unit);
         sheet.list.push(band.clone(), Style::fill(Token::Stage));
         if set.progress != Progress::Failed {
             sheet.list.push(band.clone(), Style::fill(fill).opacity(0.28));
@@ -40,8 +41,8 @@ fn draw_set(sheet: &mut Sheet, layout: &Layout<'_>, set: &QuorumSet<'_>, row: Ro
         sheet.list.push(band, outline);
         let ink = if set.progress == Progress::Failed { Token::Lost } else { Token::OnSegment };
         let text = best_fit(&wordings(set), layout.font, 600, right - left - 4.0);
-        sheet.list.label(from.towards(to, 0.5), text, layout.font, 600, Align::Middle, ink);
-        sheet.spots.push(Spot::rect(from, to, words::set(set), Selection::Operation(set.operation.id)));
+        sheet.list.label(area.center(), text, layout.font, 600, Align::Middle, ink);
+        sheet.spots.push(Spot::area(area, words::set(set), Selection::Operation(set.operation.id)));
     }
 }
 
@@ -73,7 +74,7 @@ pub(super) fn draw_overlap(list: &mut DrawList, scene: &Scene<'_>, layout: &Layo
     let padding = (0.5 * layout.unit).min((layout.pitch - layout.card_width) / 2.0);
     for (left, right) in runs(layout, |column| overlap.contains(&&layout.columns[column].node)) {
         let from = Point::new(left - padding, layout.cards.top - 0.25 * layout.unit);
-        let to = Point::new(right + padding, layout.read_set.bottom + 0.3 * layout.unit);
+        let to = Point::new(right + padding, layout.read_set.bottom() + 0.3 * layout.unit);
         let frame = Shape::Rounded(from, to, 0.7 * layout.unit);
         list.push(frame.clone(), Style::fill(Token::Quorum).opacity(0.3));
         list.push(frame, Style::stroke(Token::Quorum, 2.0));

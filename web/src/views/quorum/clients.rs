@@ -35,7 +35,7 @@ pub(super) fn draw(cluster: &mut Cluster<'_>, scene: &Scene<'_>, layout: &Layout
     let centres = spread(wanted, pitch, layout.left + pitch / 2.0, layout.right - pitch / 2.0);
     cluster.route = Route::Straight;
     for ((_, name, operation), x) in clients.into_iter().zip(centres) {
-        let card = layout.clients.area(x, pitch - 0.4 * layout.unit);
+        let card = layout.clients.column(x, pitch - 0.4 * layout.unit);
         let Some(operation) = operation else {
             let area = Area::around(card.center(), card.width.min(6.0 * font), 2.4 * font);
             cluster.client(name, area, &[Line::new(format::sentence(name), font, 400, Token::Ink)]);

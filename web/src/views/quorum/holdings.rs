@@ -59,13 +59,6 @@ pub(super) struct Holding<'a> {
     pub(super) freshness: Freshness,
 }
 
-impl Holding<'_> {
-    /// Returns its values, or a dash.
-    pub(super) fn value(&self) -> String {
-        values(self.versions)
-    }
-}
-
 /// Everything that the cluster holds of a key.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Holdings<'a> {
@@ -126,7 +119,7 @@ impl<'a> Holdings<'a> {
     }
 }
 
-/// Joins the values of siblings.
+/// Joins the values of siblings, or returns a dash.
 pub(super) fn values(versions: &[VersionView]) -> String {
     let values = parts::siblings(versions, VALUE_LETTERS_MAX);
     if values.is_empty() { "–".into() } else { values.join(" | ") }

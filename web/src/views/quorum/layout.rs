@@ -7,7 +7,6 @@ use quorate_core::view::NodeView;
 use super::scene::Scene;
 use crate::model::Model;
 use crate::render::area::Area;
-use crate::render::draw_list::Point;
 use crate::views::cluster::Cluster;
 use crate::views::common::distinct::distinct_by;
 use crate::views::common::drawing::Size;
@@ -16,33 +15,6 @@ use crate::views::common::drawing::Size;
 const COLUMNS_MAX: usize = 8;
 /// The height of all rows but the messages, in units.
 const FIXED_UNITS: f64 = 20.0;
-
-/// A horizontal stripe of the canvas.
-#[derive(Clone, Copy, Debug)]
-pub(super) struct Row {
-    pub(super) top: f64,
-    pub(super) bottom: f64,
-}
-
-impl Row {
-    pub(super) fn middle(self) -> f64 {
-        self.top.midpoint(self.bottom)
-    }
-
-    pub(super) fn height(self) -> f64 {
-        self.bottom - self.top
-    }
-
-    /// Returns the point at `x` and at a share of its height.
-    pub(super) fn at(self, x: f64, share: f64) -> Point {
-        Point::new(x, self.top + share * self.height())
-    }
-
-    /// Returns a box that is centred on `x`.
-    pub(super) fn area(self, x: f64, width: f64) -> Area {
-        Area::around(self.at(x, 0.5), width, self.height())
-    }
-}
 
 /// The positions of all parts.
 #[derive(Clone, Debug)]
@@ -61,15 +33,15 @@ pub(super) struct Layout<'a> {
     pub(super) pitch: f64,
     pub(super) radius: f64,
     pub(super) card_width: f64,
-    pub(super) header: Row,
-    pub(super) clients: Row,
-    pub(super) lanes: Row,
-    pub(super) discs: Row,
-    pub(super) roles: Row,
-    pub(super) cards: Row,
-    pub(super) write_set: Row,
-    pub(super) read_set: Row,
-    pub(super) summary: Row,
+    pub(super) header: Area,
+    pub(super) clients: Area,
+    pub(super) lanes: Area,
+    pub(super) discs: Area,
+    pub(super) roles: Area,
+    pub(super) cards: Area,
+    pub(super) write_set: Area,
+    pub(super) read_set: Area,
+    pub(super) summary: Area,
 }
 
 impl<'a> Layout<'a> {
@@ -89,7 +61,7 @@ impl<'a> Layout<'a> {
         let mut y = ((spare - lanes) * unit / 2.0).max(0.0);
         let mut row = |gap: f64, height: f64| {
             y += (gap + height) * unit;
-            Row { top: y - height * unit, bottom: y }
+            Area::new(margin, y - height * unit, width, height * unit)
         };
         Self {
             header: row(0.2, 1.4),
@@ -129,7 +101,7 @@ impl<'a> Layout<'a> {
 
     /// Returns the height at which a line that is `offset` beside a column's centre meets its disc.
     pub(super) fn disc_edge(&self, offset: f64) -> f64 {
-        self.discs.middle() - ((self.radius + 0.25 * self.unit).powi(2) - offset.powi(2)).max(0.0).sqrt()
+        self.discs.center().y - ((self.radius + 0.25 * self.unit).powi(2) - offset.powi(2)).max(0.0).sqrt()
     }
 }
 

@@ -4,13 +4,13 @@ use quorate_core::id::NodeId;
 use quorate_core::sim::{Action, CrashEffect};
 use quorate_core::view::{NodeView, ProcessState};
 
-use super::holdings::{Freshness, Holding};
+use super::holdings::{Freshness, Holding, values};
 use super::layout::Layout;
 use super::scene::Scene;
 use super::{CLIENTS, words};
 use crate::model::faults::Fault;
 use crate::model::{Model, Selection};
-use crate::render::draw_list::{Align, DrawList, Point, Style, Token};
+use crate::render::draw_list::{Align, Point, Style, Token};
 use crate::render::text_box::{best_fit, fit, text_width};
 use crate::text::format;
 use crate::views::cluster::{Cluster, Node, Route};
@@ -20,16 +20,15 @@ use crate::views::common::sheet::Spot;
 const ACTIONS_MAX: usize = 1_000;
 
 pub(super) fn draw_columns(cluster: &mut Cluster<'_>, scene: &Scene<'_>, layout: &Layout<'_>, faults: &[Fault]) {
-    let (model, y) = (cluster.model, layout.discs.middle());
-    cluster.route = Route::Row(y, 0.45 * layout.lanes.height());
+    let (model, y) = (cluster.model, layout.discs.center().y);
+    cluster.route = Route::Row(y, 0.45 * layout.lanes.height);
     for (column, view) in layout.columns.iter().enumerate() {
         let (node, x, description) = (&view.node, layout.x(column), words::node(model, scene, view));
-        let card = layout.cards.area(x, layout.card_width);
-        let cell = Some(card.union(layout.discs.area(x, 0.0)).inset(-0.3 * layout.unit, -0.3 * layout.unit));
+        let card = layout.cards.column(x, layout.card_width);
+        let cell = Some(card.union(layout.discs.column(x, 0.0)).inset(-0.3 * layout.unit, -0.3 * layout.unit));
         let disc = Node::new(node, Point::new(x, y), layout.radius);
         cluster.node(Node { cell, description: Some(description.clone()), ..disc });
         cluster.labels.taken.push(card);
-        let sheet = &mut cluster.sheet;
         let (role, weight, ink) = match trouble(model, view, faults) {
             Some(trouble) => (trouble, 600, Token::Lost),
             None => role(model, scene, node),
@@ -40,10 +39,10 @@ pub(super) fn draw_columns(cluster: &mut Cluster<'_>, scene: &Scene<'_>, layout:
         let named = named.filter(|text| is_abbreviated && (ink != Token::Lost || text != node.as_str()));
         let wordings: Vec<String> = named.chain(role.iter().map(ToString::to_string)).collect();
         let text = best_fit(&wordings, layout.font, weight, layout.pitch - 2.0);
-        sheet.list.label(layout.roles.at(x, 0.5), text, layout.font, weight, Align::Middle, ink);
+        cluster.sheet.list.label(layout.roles.at(x, 0.5), text, layout.font, weight, Align::Middle, ink);
         if let Some(holding) = scene.holdings.at(node).next() {
-            draw_card(&mut sheet.list, model, scene, layout, holding, x);
-            sheet.spots.push(Spot::area(card, description, Selection::Node(node.clone())));
+            draw_card(cluster, scene, layout, holding, x);
+            cluster.sheet.spots.push(Spot::area(card, description, Selection::Node(node.clone())));
         }
     }
 }
@@ -91,15 +90,9 @@ fn role(model: &Model, scene: &Scene<'_>, node: &NodeId) -> (Vec<&'static str>, 
     }
 }
 
-fn draw_card(
-    list: &mut DrawList,
-    model: &Model,
-    scene: &Scene<'_>,
-    layout: &Layout<'_>,
-    holding: &Holding<'_>,
-    x: f64,
-) {
-    let card = layout.cards.area(x, layout.card_width).rounded(0.45 * layout.unit);
+fn draw_card(cluster: &mut Cluster<'_>, scene: &Scene<'_>, layout: &Layout<'_>, holding: &Holding<'_>, x: f64) {
+    let (model, list) = (cluster.model, &mut cluster.sheet.list);
+    let card = layout.cards.column(x, layout.card_width).rounded(0.45 * layout.unit);
     let freshness = holding.freshness;
     let (outline, tint, ink) = match freshness {
         _ if holding.hint_for.is_some() => (Style::stroke(Token::HintLine, 2.0), Some(Token::Hint), Token::OnSegment),
@@ -123,10 +116,20 @@ fn draw_card(
         _ => [freshness.label(); 2].map(String::from),
     };
     let width = layout.card_width - 0.3 * layout.unit;
-    let size =
-        if text_width(&holding.value(), layout.large_font, 700) > width { layout.font } else { layout.large_font };
+    let size = if text_width(&values(holding.versions), layout.large_font, 700) > width {
+        layout.font
+    } else {
+        layout.large_font
+    };
     let value_ink = if tint.is_some() { Token::OnSegment } else { Token::Ink2 };
-    list.label(layout.cards.at(x, 0.33), fit(&holding.value(), size, 700, width), size, 700, Align::Middle, value_ink);
+    list.label(
+        layout.cards.at(x, 0.33),
+        fit(&values(holding.versions), size, 700, width),
+        size,
+        700,
+        Align::Middle,
+        value_ink,
+    );
     let state = best_fit(&wordings, layout.font, 400, width);
     list.label(layout.cards.at(x, 0.74), state, layout.font, 400, Align::Middle, ink);
 }

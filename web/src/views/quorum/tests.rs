@@ -5,8 +5,8 @@ use std::collections::BTreeSet;
 use quorate_core::event::{EventKind, OperationKind};
 use quorate_core::id::NodeId;
 use quorate_core::sim::player::Command;
-use quorate_core::sim::script::Instruction;
-use quorate_core::sim::{Action, ClientOperation, CrashEffect, RequestOptions, Setting};
+use quorate_core::sim::script::Instruction::{self, Do};
+use quorate_core::sim::{Action, ClientOperation, RequestOptions, Setting};
 use quorate_core::time::Time;
 use quorate_core::view::{NodeView, OutcomeView, ProcessState};
 
@@ -17,7 +17,7 @@ use crate::fixture::{self, Run, key, node};
 use crate::model::{Model, Selection};
 use crate::render::text_box::layout_problems;
 use crate::views::common::drawing::Size;
-use crate::views::testing::wait;
+use crate::views::testing::{crash, split, wait};
 
 const SIZES: [Size; 6] = [
     Size::new(360.0, 300.0),
@@ -45,7 +45,7 @@ fn assert_facts(run: &Run, expected: &[(&str, &str)]) {
 
 fn request(client: &str, at: &str, operation: ClientOperation, quorum: Option<u8>) -> Instruction {
     let options = RequestOptions { quorum, ..RequestOptions::default() };
-    Instruction::Do(Action::Client { client: client.into(), node: node(at), operation, options })
+    Do(Action::Client { client: client.into(), node: node(at), operation, options })
 }
 
 fn put(value: &str, informed: bool) -> ClientOperation {
@@ -54,10 +54,6 @@ fn put(value: &str, informed: bool) -> ClientOperation {
 
 fn get() -> ClientOperation {
     ClientOperation::Get { key: key("cart") }
-}
-
-fn isolate(name: &str) -> Instruction {
-    Instruction::Do(Action::Partition { groups: vec![vec![node(name)]] })
 }
 
 /// Writes milk to the replicas A, D and E of five nodes, and goes on with further instructions.
@@ -76,7 +72,7 @@ fn assert_legible(model: &Model, case: &str) {
 #[test]
 fn a_stale_read_has_sets_that_do_not_overlap() {
     let (write, read) = (request("alice", "A", put("eggs", true), None), request("bob", "D", get(), Some(1)));
-    let run = after_milk(vec![isolate("D"), write, wait(50), read, wait(30)]);
+    let run = after_milk(vec![Do(split(&["D"])), write, wait(50), read, wait(30)]);
     assert_facts(&run, &[("write_set", "A and E"), ("read_set", "D"), ("overlap", "none"), ("r", "1"), ("stale", "D")]);
     let words = draw(&run.model, SIZES[3], run.model.playback.now).words;
     for line in ["Bob reads via D: got milk: stale", "R + W ≤ N (1 + 2 ≤ 3): these sets do not overlap."] {
@@ -86,8 +82,7 @@ fn a_stale_read_has_sets_that_do_not_overlap() {
 
 #[test]
 fn a_crashed_replica_keeps_its_value_and_a_fallback_node_has_its_hint() {
-    let crash = Instruction::Do(Action::Crash { node: node("D"), disk: CrashEffect::Kept });
-    let run = after_milk(vec![crash, request("alice", "A", put("eggs", true), Some(3)), wait(400)]);
+    let run = after_milk(vec![Do(crash("D")), request("alice", "A", put("eggs", true), Some(3)), wait(400)]);
     let fallback = &run.model.watched_key().expect("it is watched").fallbacks[0];
     assert_eq!(run.model.node(fallback).expect("it exists").hints[&node("D")], 1);
     assert_facts(&run, &[("hints", &format!("{fallback} for D")), ("stale", "D"), ("down", "D"), ("write", "ok")]);
@@ -101,7 +96,7 @@ fn a_crashed_replica_keeps_its_value_and_a_fallback_node_has_its_hint() {
 fn of_two_concurrent_values_neither_is_stale() {
     let writes = [request("alice", "A", put("eggs", true), None), request("bob", "D", put("rice", true), Some(1))];
     let read = request("bob", "D", get(), None);
-    let run = after_milk([read, wait(50), isolate("D")].into_iter().chain(writes).chain([wait(50)]).collect());
+    let run = after_milk([read, wait(50), Do(split(&["D"]))].into_iter().chain(writes).chain([wait(50)]).collect());
     let scene = Scene::of(&run.model, run.model.playback.now);
     let labels: Vec<_> = scene.holdings.replicas.iter().map(|replica| replica.freshness.label()).collect();
     assert_eq!((scene.holdings.newest.len(), labels), (2, vec!["lacks a sibling"; 3]));
@@ -111,7 +106,7 @@ fn of_two_concurrent_values_neither_is_stale() {
 fn at_every_moment_the_sets_agree_with_the_events_and_the_labels_are_legible() {
     let value = "a value that is much too long for any card, 日本茶";
     let (write, read) = (request("carol", "B", put(value, false), None), request("bob", "A", get(), None));
-    let mut run = after_milk(vec![write, wait(70), isolate("E"), read, wait(50)]);
+    let mut run = after_milk(vec![write, wait(70), Do(split(&["E"])), read, wait(50)]);
     let since = run.model.operations.values().next().expect("the first write").started_at;
     let mut met = BTreeSet::new();
     replay(&mut run, since, |model| {
@@ -142,11 +137,11 @@ fn at_every_moment_the_sets_agree_with_the_events_and_the_labels_are_legible() {
 #[test]
 fn a_write_needs_no_read_and_is_declined_only_if_its_coordinator_is_stale() {
     for (coordinator, is_stale) in [("A", false), ("E", true)] {
-        let (missed, heal) = (request("alice", "A", put("eggs", false), None), Instruction::Do(Action::Heal));
+        let (missed, heal) = (request("alice", "A", put("eggs", false), None), Do(Action::Heal));
         let write = request("bob", coordinator, put("tea", false), None);
         // A node's first write in a slice has no lease of dots yet, so it reads first.
         let first = request("bob", "E", put("jam", false), None);
-        let mut run = after_milk(vec![first, wait(500), isolate("E"), missed, wait(30), heal, write, wait(60)]);
+        let mut run = after_milk(vec![first, wait(500), Do(split(&["E"])), missed, wait(30), heal, write, wait(60)]);
         let since = run.model.operations.values().next_back().expect("Bob's write").started_at;
         let mut was_declined = false;
         replay(&mut run, since, |model| {

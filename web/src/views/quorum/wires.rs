@@ -23,18 +23,16 @@ pub(super) fn draw(cluster: &mut Cluster<'_>, requests: &[&Request<'_>], layout:
     let label_width = layout.pitch - 2.0 * widest_port * layout.radius - 4.0;
     let mut wires = Vec::new();
     for (index, requests) in lanes.iter().enumerate() {
-        let lift = (layout.lanes.height() - spacing * lanes.len() as f64) / 2.0 + spacing - label_height(layout);
-        let y = layout.lanes.bottom - lift - spacing * index as f64;
+        let lift = (layout.lanes.height - spacing * lanes.len() as f64) / 2.0 + spacing - label_height(layout);
+        let y = layout.lanes.bottom() - lift - spacing * index as f64;
         for request in requests {
             let Some((from, to)) = layout.x_of(request.from).zip(layout.x_of(request.to)) else { continue };
             let port = PORTS[index] * layout.radius;
             let corners = [(from, layout.disc_edge(port)), (from, y), (to, y), (to, layout.disc_edge(port))];
             wires.push((request, Path::rounded(&corners.map(|(x, y)| Point::new(x + port, y)), 0.6 * layout.unit)));
             // The label is in the gap between the receiver's column and the one before it.
-            let at = Point::new(
-                to - (to - from).signum() * layout.pitch / 2.0,
-                y - label_height(layout) + 0.5 * layout.font,
-            );
+            let x = to - (to - from).signum() * layout.pitch / 2.0;
+            let at = Point::new(x, y - label_height(layout) + 0.5 * layout.font);
             let (wordings, ink) = label(request, links, now);
             let text = best_fit(&wordings, layout.font, 400, label_width);
             cluster.sheet.list.label(at, text, layout.font, 400, Align::Middle, ink);
@@ -46,26 +44,19 @@ pub(super) fn draw(cluster: &mut Cluster<'_>, requests: &[&Request<'_>], layout:
         let style = Style::stroke(colour(request.purpose), (0.12 * layout.unit).max(1.6));
         let along =
             |arrow, path| Message { path: Some(path), ..Message::of(model, arrow, now).arrow(style, Label::None) };
-        cluster
-            .messages
-            .extend(request.response.map(|arrow| Message { stays: false, ..along(arrow, path.reversed()) }));
-        cluster.messages.push(along(request.arrow, path));
+        let response = request.response.map(|arrow| Message { stays: false, ..along(arrow, path.reversed()) });
+        cluster.messages.extend(response.into_iter().chain([along(request.arrow, path)]));
     }
 }
 
 /// Groups the newest requests into as many lanes as fit, oldest lane first, and returns the distance between lanes.
 fn lanes<'a>(requests: &[&'a Request<'a>], layout: &Layout<'_>) -> (Vec<Vec<&'a Request<'a>>>, f64) {
     // The top of the row is left to the bends of the clients' lines.
-    let height = layout.lanes.height() - 0.5 * layout.unit;
-    let capacity = (1..=PORTS.len())
-        .rfind(|count| *count as f64 * (label_height(layout) + 0.4 * layout.unit) <= height)
-        .unwrap_or(0);
+    let height = layout.lanes.height - 0.5 * layout.unit;
+    let capacity = PORTS.len().min((height / (label_height(layout) + 0.4 * layout.unit)) as usize);
     let mut lanes: Vec<Vec<&Request<'_>>> = Vec::new();
-    for request in requests
-        .iter()
-        .copied()
-        .filter(|request| layout.x_of(request.from).is_some() && layout.x_of(request.to).is_some())
-    {
+    let has_columns = |request: &Request<'_>| layout.x_of(request.from).is_some() && layout.x_of(request.to).is_some();
+    for &request in requests.iter().filter(|request| has_columns(request)) {
         let shares_lane =
             |other: &Request<'_>| other.from == request.from && colour(other.purpose) == colour(request.purpose);
         match lanes.iter().position(|lane| shares_lane(lane[0])) {

@@ -4,7 +4,7 @@ use quorate_core::event::OperationKind;
 use quorate_core::time::Time;
 use quorate_core::view::{NodeView, OperationView, ProcessState};
 
-use super::holdings::{Freshness, Holding};
+use super::holdings::{Freshness, Holding, values};
 use super::messages::{Delivery, Request};
 use super::scene::{Response, Scene};
 use super::sets::{Progress, QuorumSet};
@@ -68,10 +68,12 @@ pub(super) fn node(model: &Model, scene: &Scene<'_>, view: &NodeView) -> String 
     let state =
         if view.process == ProcessState::Running { String::new() } else { format!(" ({})", model.absence(name)) };
     let describe = |holding: &Holding<'_>| match (holding.hint_for, holding.versions) {
-        (Some(owner), _) => format!("hint for {owner}: {}", holding.value()),
+        (Some(owner), _) => format!("hint for {owner}: {}", values(holding.versions)),
         (None, []) => format!("replica, {}", holding.freshness.label()),
-        (None, _) if !scene.holdings.is_replica(name) => format!("not a replica, still holds {}", holding.value()),
-        (None, _) => format!("replica, holds {} ({})", holding.value(), holding.freshness.label()),
+        (None, _) if !scene.holdings.is_replica(name) => {
+            format!("not a replica, still holds {}", values(holding.versions))
+        }
+        (None, _) => format!("replica, holds {} ({})", values(holding.versions), holding.freshness.label()),
     };
     let held: Vec<_> = scene.holdings.at(name).map(describe).collect();
     match (scene.key, held.is_empty()) {

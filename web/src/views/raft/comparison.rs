@@ -106,30 +106,23 @@ pub fn example() -> (Schedule, Time) {
         .chain(at(10_000, [put("alice", 0, "Alice"), put("bob", 4, "Bob")].concat()))
         .chain(at(16_000, vec![Action::Heal]))
         .chain(at(24_000, both("carol", &node(3), OperationKind::Get, "").to_vec()));
-    (
-        Schedule { setting: Setting::playground().with_optimistic_writes(), steps: steps.collect() },
-        Time::from_ms(24_200),
-    )
+    let setting = Setting::playground().with_optimistic_writes();
+    (Schedule { setting, steps: steps.collect() }, Time::from_ms(24_200))
 }
 
 #[cfg(test)]
 mod tests {
-    use std::time::Duration;
-
-    use quorate_core::sim::player::{Command, Player};
+    use quorate_core::sim::player::Command;
 
     use super::*;
+    use crate::fixture::Run;
 
     #[test]
     fn a_partition_leaves_two_owners_of_an_eventual_lock_and_one_of_a_strong_lock() {
         let (schedule, end) = example();
-        let mut player = Player::new(&Setting::default());
-        player.command(Command::Open(schedule, end));
-        while player.is_fast_forwarding() {
-            player.turn(Duration::from_millis(16), || false);
-        }
-        let mut model = Model::default();
-        model.absorb(player.update().expect("a frame"), 0.0);
+        let mut run = Run::new(Setting::default(), Vec::new());
+        run.send(Command::Open(schedule, end));
+        let model = run.model;
         // Siblings are unordered.
         let sorted = |said: String| {
             let mut values: Vec<&str> = said.split(" | ").collect();

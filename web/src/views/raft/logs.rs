@@ -9,7 +9,9 @@ use super::group::{Group, Member, entry_label};
 use super::layout::{LINE, Layout};
 use super::members;
 use crate::model::{Selection, raft_log};
-use crate::render::draw_list::{Align, DrawList, Point, Shape, Style, Token};
+use crate::render::area::Area;
+use crate::render::draw_list::{Align, DrawList, Point, Style, Token};
+use crate::render::labels::Line;
 use crate::render::text_box::{fit, text_width};
 use crate::views::common::node_badge;
 use crate::views::common::sheet::{Sheet, Spot};
@@ -27,7 +29,6 @@ struct Columns {
     left: f64,
     /// The distance between two columns.
     pitch: f64,
-    right: f64,
 }
 
 impl Columns {
@@ -36,20 +37,13 @@ impl Columns {
         let left = stub + font * 1.5;
         let wanted = unfolded(group);
         let entries = group.members.iter().flat_map(|member| wanted.clone().filter_map(|index| member.entry(index)));
-        let width = |entry: &EntryView| {
-            text_width(&entry_label(&entry.content), font, 700).max(text_width(
-                &format!("term {}", entry.term),
-                font,
-                400,
-            ))
-        };
+        let widths = entries.flat_map(|entry| lines(entry, font)).map(|line| text_width(&line.text, font, line.weight));
         let space = (right - left - font * REMARK).max(0.0);
         let least = (space / 4.0).clamp(font * 4.4, font * 7.0);
-        let pitch =
-            (entries.map(width).fold(0.0, f64::max) + font).clamp(least, (space / 2.0).clamp(least, font * 9.0));
+        let pitch = (widths.fold(0.0, f64::max) + font).clamp(least, (space / 2.0).clamp(least, font * 9.0));
         let count = (1..=10_u32).rfind(|count| f64::from(*count) * pitch <= space + 0.5).unwrap_or(1);
         let first = (*wanted.start()).max((wanted.end() + 1).saturating_sub(count.into()));
-        Self { indices: first..=*wanted.end(), stub, left, pitch, right }
+        Self { indices: first..=*wanted.end(), stub, left, pitch }
     }
 
     fn left_of(&self, index: u64) -> f64 {
@@ -76,6 +70,7 @@ pub(super) fn unfolded(group: &Group<'_>) -> RangeInclusive<u64> {
 pub(super) fn draw(sheet: &mut Sheet, group: &Group<'_>, layout: &Layout) {
     let (font, area) = (layout.font, layout.logs);
     let radius = font * 0.98;
+    let half = (layout.row - (layout.row - font * 2.25).min(font * 0.45)) / 2.0;
     let roles = if layout.circle.is_some() { 0.0 } else { (area.width * 0.22).clamp(font * 6.0, font * 12.0) };
     let columns = Columns::new(group, layout, area.left + 2.0 * radius + font * 0.5 + roles);
     let heading = area.top + font * LINE / 2.0;
@@ -109,52 +104,39 @@ pub(super) fn draw(sheet: &mut Sheet, group: &Group<'_>, layout: &Layout) {
                 sheet.list.label(at, fit(&text, font, weight, roles), font, weight, Align::Start, Token::Ink2);
             }
         }
-        draw_row(sheet, group, member, &columns, layout, middle);
+        draw_row(sheet, group, member, &columns, Area { top: middle - half, height: 2.0 * half, ..area }, font);
     }
 }
 
-fn draw_row(
-    sheet: &mut Sheet,
-    group: &Group<'_>,
-    member: &Member<'_>,
-    columns: &Columns,
-    layout: &Layout,
-    middle: f64,
-) {
-    let font = layout.font;
-    let half = (layout.row - (layout.row - font * 2.25).min(font * 0.45)) / 2.0;
-    let cell = |left: f64, width: f64| (Point::new(left, middle - half), Point::new(left + width, middle + half));
+fn draw_row(sheet: &mut Sheet, group: &Group<'_>, member: &Member<'_>, columns: &Columns, row: Area, font: f64) {
+    let cell = |left: f64, width: f64| Area { left, width, ..row };
     let remark = |list: &mut DrawList, left: f64, text: &str, colour: Token| {
-        let text = fit(text, font, 400, columns.right - left);
-        list.label(Point::new(left, middle), text, font, 400, Align::Start, colour);
+        let text = fit(text, font, 400, row.right() - left);
+        list.label(Point::new(left, row.center().y), text, font, 400, Align::Start, colour);
     };
     let Some(state) = member.state else { return remark(&mut sheet.list, columns.stub, "log not known", Token::Ink3) };
     let selects = || Selection::Node(member.node.clone());
-    let (from, to) = cell(columns.stub, columns.right - columns.stub);
-    sheet.list.push(Shape::Rounded(from, to, font * 0.4), Style::stroke(Token::Fainter, 1.0));
-    let (from, to) = cell(columns.stub, font * 1.2);
-    sheet.list.push(Shape::Rounded(from, to, font * 0.3), Style::fill(Token::Fainter));
-    sheet.list.label(from.towards(to, 0.5), "…", font, 400, Align::Middle, Token::OnSegment);
+    let (log, stub) = (cell(columns.stub, row.right() - columns.stub), cell(columns.stub, font * 1.2));
+    sheet.list.push(log.rounded(font * 0.4), Style::stroke(Token::Fainter, 1.0));
+    sheet.list.push(stub.rounded(font * 0.3), Style::fill(Token::Fainter));
+    sheet.list.label(stub.center(), "…", font, 400, Align::Middle, Token::OnSegment);
     let says = format!("{}: the entries before {} are not shown", member.node, columns.indices.start());
-    sheet.spots.push(Spot::rect(from, to, says, selects()));
+    sheet.spots.push(Spot::area(stub, says, selects()));
     for index in columns.indices.clone().filter(|index| *index <= state.last) {
-        let (from, to) = cell(columns.left_of(index), columns.pitch - font * 0.3);
+        let area = cell(columns.left_of(index), columns.pitch - font * 0.3);
         let says = if let Some(entry) = member.entry(index) {
-            draw_entry(&mut sheet.list, entry, is_committed(group, entry), (from, to), font);
+            draw_entry(&mut sheet.list, entry, is_committed(group, entry), area, font);
             raft_log::describe_entry(state, entry)
         } else {
-            sheet.list.push(Shape::Rounded(from, to, font * 0.4), Style::fill(Token::Fainter));
+            sheet.list.push(area.rounded(font * 0.4), Style::fill(Token::Fainter));
             format!("{}: entry {index} is part of a snapshot", member.node)
         };
-        sheet.spots.push(Spot::rect(from, to, says, selects()));
+        sheet.spots.push(Spot::area(area, says, selects()));
     }
-    let left = columns.left_of(state.last + 1);
+    let (left, last) = (columns.left_of(state.last + 1), member.entry(state.last));
     if let Some(entry) = overwritten(group, member).filter(|entry| columns.indices.contains(&entry.index)) {
-        draw_overwritten(&mut sheet.list, entry, cell(left, (columns.right - left).min(font * REMARK)), font);
-    } else if member
-        .entry(state.last)
-        .is_some_and(|last| columns.indices.contains(&last.index) && !is_committed(group, last))
-    {
+        draw_overwritten(&mut sheet.list, entry, cell(left, (row.right() - left).min(font * REMARK)), font);
+    } else if last.is_some_and(|last| columns.indices.contains(&last.index) && !is_committed(group, last)) {
         remark(&mut sheet.list, left + font * 0.3, "uncommitted", Token::Ink2);
     } else if state.last < group.view.committed() {
         remark(&mut sheet.list, left + font * 0.3, "behind", Token::Lost);
@@ -176,33 +158,34 @@ pub(super) fn overwritten<'a>(group: &Group<'a>, member: &Member<'_>) -> Option<
     own().find(|old| old.at == at).map(|old| &old.entry)
 }
 
-fn draw_entry(list: &mut DrawList, entry: &EntryView, is_committed: bool, (from, to): (Point, Point), font: f64) {
+fn draw_entry(list: &mut DrawList, entry: &EntryView, is_committed: bool, area: Area, font: f64) {
     let tint = TERM_TINTS[usize::try_from(entry.term.saturating_sub(1) % 5).unwrap_or_default()];
-    let shape = Shape::Rounded(from, to, font * 0.4);
+    let shape = area.rounded(font * 0.4);
     list.push(shape.clone(), Style::fill(tint).opacity(if is_committed { 0.28 } else { 0.1 }));
     let outline = Style::stroke(Token::Ink, font / 10.0);
     list.push(shape, if is_committed { outline } else { Style::stroke(Token::Ink2, 1.3).dashed(&[5.0, 4.0]) });
-    let (middle, width) = (from.towards(to, 0.5), to.x - from.x - font * 0.3);
-    for (text, weight, offset) in
-        [(entry_label(&entry.content), 700, -0.54), (format!("term {}", entry.term), 400, 0.54)]
-    {
-        let at = Point::new(middle.x, middle.y + offset * font);
-        list.label(at, fit(&text, font, weight, width), font, weight, Align::Middle, Token::OnSegment);
+    draw_lines(list, lines(entry, font), area);
+}
+
+/// Returns the content and the term of an entry.
+fn lines(entry: &EntryView, font: f64) -> [Line; 2] {
+    let line = |text, weight| Line::new(text, font, weight, Token::OnSegment);
+    [line(entry_label(&entry.content), 700), line(format!("term {}", entry.term), 400)]
+}
+
+fn draw_lines(list: &mut DrawList, lines: [Line; 2], area: Area) {
+    for (line, side) in lines.into_iter().zip([-0.54, 0.54]) {
+        let (y, width) = (area.center().y + side * line.size, area.width - 0.3 * line.size);
+        line.within(width).draw(list, Point::new(area.center().x, y));
     }
 }
 
 /// Draws an entry that has been removed, struck through.
-fn draw_overwritten(list: &mut DrawList, entry: &EntryView, (from, to): (Point, Point), font: f64) {
-    list.push(Shape::Rounded(from, to, font * 0.4), Style::stroke(Token::Lost, 1.3).dashed(&[5.0, 4.0]));
-    let middle = from.towards(to, 0.5);
-    let (label, y) = (fit(&entry_label(&entry.content), font, 700, to.x - from.x - font), middle.y - 0.54 * font);
-    let half = text_width(&label, font, 700) / 2.0 + 2.0;
-    list.label(Point::new(middle.x, y), label, font, 700, Align::Middle, Token::Lost);
-    list.line(
-        Point::new(middle.x - half, y + 2.0),
-        Point::new(middle.x + half, y - 2.0),
-        Style::stroke(Token::Lost, 1.3),
-    );
-    let caption = fit("overwritten", font, 400, to.x - from.x);
-    list.label(Point::new(middle.x, middle.y + 0.54 * font), caption, font, 400, Align::Middle, Token::Lost);
+fn draw_overwritten(list: &mut DrawList, entry: &EntryView, area: Area, font: f64) {
+    list.push(area.rounded(font * 0.4), Style::stroke(Token::Lost, 1.3).dashed(&[5.0, 4.0]));
+    let label = Line::new(entry_label(&entry.content), font, 700, Token::Lost).within(area.width - font);
+    let half = text_width(&label.text, font, 700) / 2.0 + 2.0;
+    draw_lines(list, [label, Line::new("overwritten", font, 400, Token::Lost)], area);
+    let end = |side: f64| Point::new(area.center().x + side * half, area.center().y - 0.54 * font - side * 2.0);
+    list.line(end(-1.0), end(1.0), Style::stroke(Token::Lost, 1.3));
 }

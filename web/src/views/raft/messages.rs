@@ -25,12 +25,8 @@ pub(super) fn add(cluster: &mut Cluster<'_>, group: &Group<'_>, election: &[&Cam
         for ballot in campaign.ballots.iter().filter(|ballot| ballot.is_received) {
             let is_granted = ballot.decision == Some(VoteDecision::Granted);
             let style = if is_granted { Style::stroke(Token::Quorum, 2.5) } else { Style::stroke(Token::Faint, 1.5) };
-            cluster.messages.push(Message::delivered(
-                &ballot.voter,
-                &campaign.candidate,
-                style,
-                Label::Vote(is_granted),
-            ));
+            let vote = Message::delivered(&ballot.voter, &campaign.candidate, style, Label::Vote(is_granted));
+            cluster.messages.push(vote);
         }
     }
     // Entries come before heartbeats, because the first arrow between two members hides later ones.
@@ -71,10 +67,8 @@ fn append(group: &Group<'_>, message: &RaftMessageView, now: Time) -> Option<Mes
             let is_recent = focus.step_start.is_some() || now.since(message.due_at) < ENTRIES_SHOWN_FOR;
             let entry = leader.entry(last).filter(|_| is_latest && is_recent)?;
             let is_awaited = matches!(&entry.wait, Some(WaitView::Votes { of, .. }) if of.contains(to));
-            if group.view.member(to).is_some_and(|state| state.saved >= last)
-                && !is_awaited
-                && message.lost_at.is_none()
-            {
+            let is_saved = group.view.member(to).is_some_and(|state| state.saved >= last);
+            if is_saved && !is_awaited && message.lost_at.is_none() {
                 let style = Style::stroke(Token::Quorum, 2.0);
                 return Some(Message::delivered(to, from, style, Label::Content("ack".into())));
             }

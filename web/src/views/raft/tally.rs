@@ -1,5 +1,7 @@
 //! Tallies against the majority: the votes of an election, and the members that have an entry.
 
+use std::collections::BTreeMap;
+
 use quorate_core::id::NodeId;
 use quorate_core::view::{CampaignView, ContentView, EntryView, RaftMemberView, RaftRole, VoteDecision, WaitView};
 
@@ -52,13 +54,9 @@ fn of_campaign<'a>(group: &Group<'_>, campaign: &'a CampaignView) -> Tally<'a> {
     let (supporters, refusals, candidate) = (supporters(campaign), refusals(campaign), &campaign.candidate);
     let votes = format::count(supporters.len(), if campaign.is_pre_vote { "pre-vote" } else { "vote" });
     let result = if campaign.is_won { "elected".into() } else { format!("{} needed", group.view.majority) };
-    let mut reasons: Vec<(String, Vec<&NodeId>)> = Vec::new();
+    let mut reasons: BTreeMap<String, Vec<&NodeId>> = BTreeMap::new();
     for (voter, decision) in &refusals {
-        let reason = reason(decision, candidate);
-        match reasons.iter_mut().find(|(other, _)| *other == reason) {
-            Some((_, voters)) => voters.push(voter),
-            None => reasons.push((reason, vec![voter])),
-        }
+        reasons.entry(reason(decision, candidate)).or_default().push(voter);
     }
     let reasons: Vec<String> =
         reasons.iter().map(|(reason, voters)| format!("{} {reason}", format::list(voters))).collect();

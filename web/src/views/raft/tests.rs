@@ -12,6 +12,7 @@ use crate::model::{Model, Selection};
 use crate::render::text_box::layout_problems;
 use crate::views::common::drawing::Size;
 use crate::views::common::sheet::Sheet;
+use crate::views::testing::{crash, split};
 
 const SIZES: [Size; 7] = [
     Size::new(360.0, 300.0),
@@ -79,10 +80,6 @@ fn has_response(view: &ClusterView) -> bool {
     view.operations.last().is_some_and(|operation| operation.outcome.is_some())
 }
 
-fn partition(world: &mut World, side: &[&str]) {
-    world.apply(&Action::Partition { groups: vec![side.iter().map(|name| node(name)).collect()] });
-}
-
 fn assert_readable(model: &Model) {
     for size in SIZES {
         let sheet = sheet(model, size);
@@ -96,7 +93,7 @@ fn assert_readable(model: &Model) {
 #[test]
 fn a_follower_starts_its_pre_vote_when_its_timer_expires() {
     let mut world = cluster(3);
-    world.apply(&Action::Crash { node: node("A"), disk: CrashEffect::Kept });
+    world.apply(&crash("A"));
     run_until(&mut world, |view| activity(view).in_flight.is_empty());
     let first = activity(&world.view()).timers.iter().min_by_key(|timer| timer.due_at).cloned().expect("two timers");
     assert!((500..1_000).contains(&first.due_at.since(first.reset_at).as_millis()));
@@ -112,7 +109,7 @@ fn a_follower_starts_its_pre_vote_when_its_timer_expires() {
 #[test]
 fn each_decision_agrees_with_the_vote_that_is_sent() {
     let mut world = cluster(5);
-    partition(&mut world, &["E"]);
+    world.apply(&split(&["E"]));
     put(&mut world, "x", "1");
     run_until(&mut world, has_response);
     world.apply(&Action::Heal);
@@ -139,11 +136,11 @@ fn each_decision_agrees_with_the_vote_that_is_sent() {
 #[test]
 fn a_refusal_stays_visible_after_the_next_election() {
     let mut world = cluster(5);
-    partition(&mut world, &["D", "E"]);
+    world.apply(&split(&["D", "E"]));
     put(&mut world, "lock", "Alice");
     run_until(&mut world, has_response);
     assert_readable(&model(&world));
-    world.apply(&Action::Crash { node: node("A"), disk: CrashEffect::Kept });
+    world.apply(&crash("A"));
     world.apply(&Action::Heal);
     run_until(&mut world, |view| activity(view).in_flight.is_empty());
     world.apply(&Action::Elect { node: node("E") });
@@ -161,7 +158,7 @@ fn a_refusal_stays_visible_after_the_next_election() {
 #[test]
 fn a_deposed_leader_shows_the_entry_that_it_lost() {
     let mut world = cluster(3);
-    partition(&mut world, &["A"]);
+    world.apply(&split(&["A"]));
     put(&mut world, "x", "3");
     run_until(&mut world, |view| group(view).leader().is_some_and(|leader| leader.term > 1));
     assert!(shows(&world, "uncommitted") && shows(&world, "x=3") && !shows(&world, "overwritten"));
@@ -175,7 +172,7 @@ fn a_deposed_leader_shows_the_entry_that_it_lost() {
 #[test]
 fn a_lost_disk_leaves_no_log_to_show() {
     let mut world = cluster(3);
-    world.apply(&Action::Crash { node: node("B"), disk: CrashEffect::Kept });
+    world.apply(&crash("B"));
     world.apply(&Action::Crash { node: node("C"), disk: CrashEffect::Lost });
     assert_eq!(activity(&world.view()).down.iter().map(|member| member.node.as_str()).collect::<Vec<_>>(), ["B"]);
 }

@@ -12,6 +12,7 @@ use super::ownership::{Change, angle, node_of, owner_at};
 use crate::model::{Model, Selection};
 use crate::render::draw_list::{Align, DrawList, Shape, Style, Token};
 use crate::render::labels::Labels;
+use crate::render::labels::Line;
 use crate::render::text_box::text_width;
 use crate::text::format;
 use crate::views::cluster::{Cluster, badge};
@@ -71,14 +72,8 @@ pub(super) fn draw(cluster: &mut Cluster<'_>, layout: &Layout, change: Option<(&
     if model.focus.shows(&TOKENS) {
         tokens(sheet, labels, model, layout, has_discs);
     } else if !layers::is_coloured(model) {
-        sheet.list.label(
-            layout.center.around(layout.radius(), 0.0),
-            "0",
-            layout.font,
-            650,
-            Align::Middle,
-            Token::OnSegment,
-        );
+        let top = layout.center.around(layout.radius(), 0.0);
+        sheet.list.label(top, "0", layout.font, 650, Align::Middle, Token::OnSegment);
     }
 }
 
@@ -110,14 +105,7 @@ fn name(list: &mut DrawList, model: &Model, layout: &Layout, range: &Range<'_>) 
     let is_dimmed = matches!(&model.selection, Selection::Node(selected) if selected != range.owner);
     if let Some(index) = node_badge::palette_index(model, range.owner).filter(|_| fits) {
         let at = layout.center.around(layout.radius(), range.start.midpoint(range.end));
-        list.label(
-            at,
-            text,
-            font,
-            700,
-            Align::Middle,
-            if is_dimmed { Token::OnSegment } else { Token::OnMember(index) },
-        );
+        Line::new(text, font, 700, if is_dimmed { Token::OnSegment } else { Token::OnMember(index) }).draw(list, at);
     }
 }
 

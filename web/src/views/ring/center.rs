@@ -44,10 +44,8 @@ fn headline(model: &Model, change: Option<&Change<'_>>) -> Option<(String, Vec<S
         let owners = format!("of {}", format::count(ring.owners.len(), "node"));
         return Some((format::count(ring.tokens.len(), "token"), vec![owners]));
     }
-    model
-        .focus
-        .shows(&KEYS)
-        .then(|| (format::count(keys, "key"), vec!["at their hashes,".into(), "0 to 4.3 billion".into()]))
+    let details = vec!["at their hashes,".into(), "0 to 4.3 billion".into()];
+    model.focus.shows(&KEYS).then(|| (format::count(keys, "key"), details))
 }
 
 /// Names the node that all keys moved from or to, if there is one.

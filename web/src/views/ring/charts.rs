@@ -50,7 +50,7 @@ pub(super) fn draw(cluster: &mut Cluster<'_>, area: Area, shares: &Shares<'_>, c
     let top = area.center().y - (height + gap + compared) / 2.0;
     if rows > 0 {
         let chart = Chart { area: Area::new(area.left, top, area.width, height), font };
-        chart.shares(sheet, model, shares, (rows, pitch), change);
+        chart.shares(sheet, model, shares, rows, change);
     }
     if compared > 0.0 {
         let chart = Chart { area: Area::new(area.left, top + height + gap, area.width, compared), font };
@@ -76,15 +76,9 @@ impl Chart {
         list.push(bar.rounded(self.font / 4.0), Style::fill(token));
     }
 
-    fn shares(
-        &self,
-        sheet: &mut Sheet,
-        model: &Model,
-        shares: &Shares<'_>,
-        (rows, pitch): (usize, f64),
-        change: Option<&Change<'_>>,
-    ) {
+    fn shares(&self, sheet: &mut Sheet, model: &Model, shares: &Shares<'_>, rows: usize, change: Option<&Change<'_>>) {
         let (font, mut shown) = (self.font, shares.0.clone());
+        let pitch = (self.area.height - (TITLE + FOOTNOTE) * font) / rows as f64;
         let is_partial = rows < shown.len();
         if is_partial {
             shown.sort_by(|one, other| other.1.total_cmp(&one.1));

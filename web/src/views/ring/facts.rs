@@ -1,9 +1,5 @@
 //! The content of the ring in words: the facts that demos quote, and the text alternative.
 
-use std::collections::BTreeSet;
-
-use quorate_core::id::NodeId;
-
 use super::layers::MODULO;
 use super::layout::LABELLED_NODES_MAX;
 use super::ownership::{Change, Shares, modulo_owner, percent};
@@ -11,10 +7,6 @@ use super::walk::Walk;
 use crate::model::Model;
 use crate::text::format;
 use crate::views::common::drawing::Facts;
-
-fn names(nodes: &BTreeSet<&NodeId>) -> String {
-    format::list(&Vec::from_iter(nodes))
-}
 
 /// Computes the facts. Shares are whole percentages.
 pub(super) fn of(model: &Model) -> Facts {
@@ -42,8 +34,8 @@ pub(super) fn of(model: &Model) -> Facts {
             facts.set(name, moved);
             facts.set(format!("{name}_share"), whole(moved as f64 / keys.max(1) as f64));
         }
-        facts.set("moved_from", names(&change.sources));
-        facts.set("moved_to", names(&change.targets));
+        facts.set("moved_from", format::list(&Vec::from_iter(change.sources)));
+        facts.set("moved_to", format::list(&Vec::from_iter(change.targets)));
     }
     facts
 }

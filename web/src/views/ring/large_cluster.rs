@@ -81,39 +81,27 @@ impl State {
     }
 }
 
-/// A bar: the largest share and the worst state of its nodes.
-#[derive(Clone, Copy, Debug)]
-struct Bar {
-    angle: f64,
-    share: f64,
-    state: State,
-}
-
-/// Returns the length of a bar, in pixels. `most` is the largest share.
-fn length(share: f64, most: f64) -> f64 {
-    BAR_SHORTEST + (BAR_LONGEST - BAR_SHORTEST) * share / most
-}
-
 /// Draws the bars, zones, lines to the named nodes, and the summary in the centre.
 pub(super) fn draw(cluster: &mut Cluster<'_>, layout: &Layout, owned: &Shares<'_>) {
     let model = cluster.model;
     let shares: Vec<_> = model.view.nodes.iter().map(|node| owned.get(&node.node).unwrap_or(0.0)).collect();
     let (states, order) = (states(model), display_order(model));
     let most = shares.iter().copied().fold(0.0, f64::max);
+    let length = |share: &f64| BAR_SHORTEST + (BAR_LONGEST - BAR_SHORTEST) * share / most.max(1e-9);
+    let lengths: Vec<_> = shares.iter().map(length).collect();
     for index in &order {
         let at = layout.center.step_towards(layout.nodes[*index], layout.circle + BAR_LONGEST / 2.0);
         let radius = (PI * layout.circle / order.len() as f64).min(BAR_LONGEST / 2.0);
         cluster.place(Node::new(&model.view.nodes[*index].node, at, radius));
     }
     let (list, labels) = (&mut cluster.sheet.list, &mut cluster.labels);
-    bars(list, layout, bars_of(layout, &order, &shares, &states), most.max(1e-9));
+    bars(list, layout, &Vec::from_iter(order.iter().map(|node| (lengths[*node], states[*node]))));
     if model.watched_key().is_none() {
         summary(labels, model, layout, &states, most);
     }
     zones(list, labels, model, layout, &order);
     for (node, at) in named(model, layout, owned) {
-        let tip = layout.circle + length(shares[node], most.max(1e-9)) + 4.0;
-        let end = layout.center.step_towards(layout.nodes[node], tip);
+        let end = layout.center.step_towards(layout.nodes[node], layout.circle + lengths[node] + 4.0);
         list.line(end, at.step_towards(end, disc_radius(layout) + 4.0), Style::stroke(Token::Ink3, 1.0));
     }
 }
@@ -132,32 +120,20 @@ fn states(model: &Model) -> Vec<State> {
     model.view.nodes.iter().map(state).collect()
 }
 
-fn bars_of(layout: &Layout, order: &[usize], shares: &[f64], states: &[State]) -> Vec<Bar> {
-    let capacity = TAU * layout.circle / BAR_SPACING;
-    let most = (1..=order.len()).rfind(|bars| *bars as f64 <= capacity).unwrap_or(1);
-    let each = order.len().div_ceil(most).max(1);
-    let angle =
-        |bar: usize, nodes: usize| TAU * ((bar * each) as f64 + (nodes as f64 - 1.0) / 2.0) / order.len() as f64;
-    let bar = |(index, nodes): (usize, &[usize])| Bar {
-        angle: angle(index, nodes.len()),
-        share: nodes.iter().filter_map(|node| shares.get(*node)).copied().fold(0.0, f64::max),
-        state: nodes.iter().filter_map(|node| states.get(*node)).copied().max().unwrap_or(State::Well),
-    };
-    order.chunks(each).enumerate().map(bar).collect()
-}
-
-fn bars(list: &mut DrawList, layout: &Layout, mut bars: Vec<Bar>, most: f64) {
-    let apart = TAU / bars.len().max(1) as f64;
-    let width = (apart * layout.circle * 0.7).min(BAR_WIDTH);
+/// Draws the lengths and states of the nodes, clockwise. A shared bar has the greatest length and the worst state.
+fn bars(list: &mut DrawList, layout: &Layout, nodes: &[(f64, State)]) {
+    let each = nodes.len().div_ceil(((TAU * layout.circle / BAR_SPACING) as usize).max(1)).max(1);
+    let worst = |nodes: &[(f64, State)]| nodes.iter().fold(nodes[0], |a, b| (a.0.max(b.0), a.1.max(b.1)));
+    let mut bars: Vec<_> = nodes.chunks(each).map(|nodes| (worst(nodes), nodes.len())).enumerate().collect();
+    let width = (TAU / bars.len() as f64 * layout.circle * 0.7).min(BAR_WIDTH);
     // Grouped by colour, so that the canvas switches colour once per state and the worst states are on top.
-    bars.sort_by_key(|bar| bar.state);
-    for Bar { angle, share, state } in bars {
-        let length = length(share, most);
+    bars.sort_by_key(|(_, ((_, state), _))| *state);
+    for (index, ((length, state), count)) in bars {
+        let angle = TAU * ((index * each) as f64 + (count - 1) as f64 / 2.0) / nodes.len() as f64;
         // A node that is down still owns its share. Widen its bar so that it stands out.
         let width = if state > State::Stopped { width.max(3.0) } else { width };
-        let at = |radius| layout.center.around(radius, angle);
-        let (from, to) = (at(layout.circle), at(layout.circle + length));
-        list.line(from, to, Style::stroke(state.token(), width));
+        let at = |height| layout.center.around(layout.circle + height, angle);
+        list.line(at(0.0), at(length), Style::stroke(state.token(), width));
     }
 }
 

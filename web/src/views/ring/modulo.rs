@@ -12,6 +12,7 @@ use super::ownership::{Change, modulo_index, modulo_owner};
 use crate::model::Model;
 use crate::render::area::Area;
 use crate::render::draw_list::{Align, DrawList, Point, Shape, Style, Token};
+use crate::render::labels::Line;
 use crate::render::text_box::{fit, text_width};
 use crate::text::format;
 use crate::views::cluster::badge;
@@ -110,10 +111,7 @@ fn heading(list: &mut DrawList, model: &Model, size: Size, change: Option<&Chang
         Some(format!("hash({}) = {}, remainder {index} → {node}", format::short(key.key.as_str(), 16), key.hash))
     });
     let example = change.map(|_| "colour: previous node · outline: moved".to_owned()).or(example);
-    for (text, down, scale, weight, token) in
-        [(Some(title), 2.0, 1.6, 650, Token::Ink), (example, 4.3, 1.15, 450, Token::Ink2)]
-    {
-        let (at, font) = (Point::new(size.width / 2.0, font * down), (font * scale).round());
-        list.label(at, fit(&text.unwrap_or_default(), font, weight, size.width), font, weight, Align::Middle, token);
-    }
+    let at = |down: f64| Point::new(size.width / 2.0, font * down);
+    Line::title(title, (font * 1.6).round()).within(size.width).draw(list, at(2.0));
+    Line::detail(example.unwrap_or_default(), (font * 1.15).round()).within(size.width).draw(list, at(4.3));
 }

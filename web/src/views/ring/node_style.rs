@@ -3,7 +3,7 @@
 
 use quorate_core::hash::SLICES;
 use quorate_core::id::NodeId;
-use quorate_core::view::{NodeView, OperationView, ReplicaView, StrongView, VersionView};
+use quorate_core::view::{NodeView, StrongView, VersionView};
 
 use super::rebalancing;
 use crate::model::faults::HostFault;
@@ -42,23 +42,14 @@ impl Face {
     /// Returns a text alternative for screen readers.
     #[must_use]
     pub fn description(&self) -> String {
-        let mut text = self.status.clone();
-        if !self.title.is_empty() {
-            text.push_str(&format!(". {}", self.title));
-        }
-        if !self.detail.is_empty() {
-            text.push_str(&format!(", {}", self.detail));
-        }
-        if self.is_leader && !self.title.ends_with(LEADER) {
-            text.push_str(&format!(". {LEADER}"));
-        }
-        if self.hints > 0 {
-            text.push_str(&format!(". Holds {}", format::count(self.hints, "hint")));
-        }
-        if self.is_marked {
-            text.push_str(". Marked");
-        }
-        text
+        let parts = [
+            (!self.title.is_empty()).then(|| format!(". {}", self.title)),
+            (!self.detail.is_empty()).then(|| format!(", {}", self.detail)),
+            (self.is_leader && !self.title.ends_with(LEADER)).then(|| format!(". {LEADER}")),
+            (self.hints > 0).then(|| format!(". Holds {}", format::count(self.hints, "hint"))),
+            self.is_marked.then(|| ". Marked".into()),
+        ];
+        parts.into_iter().flatten().fold(self.status.clone(), |text, part| text + &part)
     }
 }
 
@@ -71,33 +62,28 @@ pub fn faces(model: &Model) -> Vec<Face> {
 /// Returns the face of a node.
 #[must_use]
 pub fn face_of(model: &Model, node: &NodeView) -> Face {
-    let (key, operation) = (model.watched_key(), model.selected_operation());
+    let key = model.watched_key();
     let (standing, suspecting) = model.standing(node);
     let name = &node.node;
-    let failure = model.failure(name);
     let ailment = model.host_faults(name).next();
     let place = key.and_then(|key| key.primaries.iter().position(|owner| owner == name));
-    let holding = key.and_then(|key| key.replicas.iter().find(|replica| replica.node == *name));
-    let is_replica = place.is_some();
+    let replica = place.map_or_else(String::new, |place| format!("replica {}", place + 1));
+    let by = if suspecting.len() > 3 { format!("{} others", suspecting.len()) } else { format::list(&suspecting) };
+    let is_paused = ailment == Some(HostFault::Paused);
     let (title, detail) = match standing {
-        _ if failure.is_some() => (format::sentence(model.absence(name)), place_words(place)),
-        NodeStatus::Crashed => ("Crashed".into(), place_words(place)),
+        _ if model.failure(name).is_some() => (format::sentence(model.absence(name)), replica),
+        NodeStatus::Crashed => ("Crashed".into(), replica),
         NodeStatus::Stopped => ("Stopped".into(), "gracefully".into()),
         NodeStatus::NotReady if !is_reporting(node) => ("Not reporting".into(), String::new()),
         NodeStatus::NotReady => ("Not ready".into(), String::new()),
         NodeStatus::Leaving => ("Leaving".into(), "handing over its data".into()),
-        NodeStatus::Dead if !is_reporting(node) => ("Declared dead".into(), format!("by {}", some_of(&suspecting))),
-        NodeStatus::Dead => ("Declared dead".into(), format!("by {}, but running", some_of(&suspecting))),
-        NodeStatus::Suspected if ailment == Some(HostFault::Paused) => {
-            ("Suspected".into(), format!("by {} · paused", some_of(&suspecting)))
-        }
-        NodeStatus::Suspected => ("Suspected".into(), format!("by {}", some_of(&suspecting))),
-        NodeStatus::Alive => match (key, operation) {
-            _ if ailment == Some(HostFault::Paused) => ("Paused".into(), place_words(place)),
-            (None, _) if !suspecting.is_empty() => ("Suspected".into(), format!("by {}", some_of(&suspecting))),
-            (None, _) => changing(model, node, ailment),
-            (Some(_), operation) => part(name, place, holding.map(|holding| holds(model, holding)), operation),
-        },
+        NodeStatus::Dead if !is_reporting(node) => ("Declared dead".into(), format!("by {by}")),
+        NodeStatus::Dead => ("Declared dead".into(), format!("by {by}, but running")),
+        NodeStatus::Suspected if is_paused => ("Suspected".into(), format!("by {by} · paused")),
+        NodeStatus::Alive if is_paused => ("Paused".into(), replica),
+        NodeStatus::Alive if key.is_some() => role(model, name, replica),
+        NodeStatus::Alive if suspecting.is_empty() => changing(model, node, ailment),
+        NodeStatus::Alive | NodeStatus::Suspected => ("Suspected".into(), format!("by {by}")),
     };
     let is_leader = model.view.strong.as_ref().and_then(StrongView::leader).is_some_and(|leader| leader.node == *name);
     let title = if is_leader && title.is_empty() { LEADER.into() } else { title };
@@ -107,16 +93,8 @@ pub fn face_of(model: &Model, node: &NodeView) -> Face {
         (false, true) => name.to_string(),
         (false, false) => format!("{name}: {title}"),
     };
-    Face {
-        status: status(model, name),
-        node: name.clone(),
-        is_replica,
-        is_leader,
-        hints: node.hints.values().sum(),
-        is_marked: model.marked.contains(name),
-        title,
-        detail,
-    }
+    let (is_replica, hints, is_marked) = (place.is_some(), node.hints.values().sum(), model.marked.contains(name));
+    Face { status: status(model, name), node: name.clone(), is_replica, is_leader, hints, is_marked, title, detail }
 }
 
 /// Returns the caption of an unsuspected node while no key is selected: its rebalancing progress or a host fault.
@@ -130,59 +108,36 @@ fn changing(model: &Model, node: &NodeView, ailment: Option<HostFault>) -> (Stri
     }
 }
 
-fn some_of(suspecting: &[NodeId]) -> String {
-    if suspecting.len() > 3 {
-        return format!("{} others", suspecting.len());
-    }
-    format::list(suspecting)
-}
-
-fn place_words(place: Option<usize>) -> String {
-    place.map_or_else(String::new, |place| format!("replica {}", place + 1))
-}
-
 /// Returns the caption for a live node's role in the selected key and operation.
-fn part(
-    name: &NodeId,
-    place: Option<usize>,
-    holding: Option<String>,
-    operation: Option<&OperationView>,
-) -> (String, String) {
+fn role(model: &Model, name: &NodeId, replica: String) -> (String, String) {
+    let operation = model.selected_operation();
+    let holding = model.watched_key().and_then(|key| key.replicas.iter().find(|replica| replica.node == *name));
     let coordinates = operation.is_some_and(|operation| operation.coordinator.as_ref() == Some(name));
     let vote = operation.and_then(|operation| {
         let vote = operation.votes.iter().rev().find(|vote| vote.node == *name)?;
         Some(format!("+{}", format::duration(vote.at.since(operation.started_at))))
     });
-    let replica = place_words(place);
-    let title = match (coordinates, place, holding) {
-        (true, ..) => "Coordinator".into(),
-        (false, Some(_), Some(holds)) => holds,
-        (false, Some(_), None) => "Has nothing".into(),
-        (false, None, Some(_)) => "Extra replica".into(),
-        (false, None, None) => String::new(),
+    let title = match holding {
+        _ if coordinates => "Coordinator".into(),
+        _ if !replica.is_empty() => holds(model, holding.map_or(&[], |holding| &holding.versions)),
+        Some(_) => "Extra replica".into(),
+        None => String::new(),
     };
     let detail = [replica, vote.unwrap_or_default()].into_iter().filter(|part| !part.is_empty());
     (title, detail.collect::<Vec<_>>().join(" · "))
 }
 
-fn holds(model: &Model, replica: &ReplicaView) -> String {
+fn holds(model: &Model, versions: &[VersionView]) -> String {
     let has_expired = |version: &VersionView| {
         TtlState::of(version, model.wall_ms(model.playback.now)).is_some_and(TtlState::has_expired)
     };
-    match replica.versions.as_slice() {
+    match &parts::siblings(versions, 16)[..] {
         [] => "Has nothing".into(),
-        versions if versions.len() > 1 || parts::has_parts(versions) => match &parts::siblings(versions, 16)[..] {
-            [one] if versions.iter().any(has_expired) => format!("Expired: {one}"),
-            [one] if one == "deleted" => "Tombstone".into(),
-            [one] => format!("Has {one}"),
-            several => format!("Has {} siblings", several.len()),
-        },
-        [one, ..] if has_expired(one) => {
-            format!("Expired: {}", format::short(one.value.as_deref().unwrap_or("dropped"), 16))
-        }
-        [one, ..] => {
-            one.value.as_deref().map_or_else(|| "Tombstone".into(), |value| format!("Has {}", format::short(value, 16)))
-        }
+        [one] if one == "expired" && versions[0].value.is_none() => "Expired: dropped".into(),
+        [one] if versions.iter().any(has_expired) => format!("Expired: {one}"),
+        [one] if one == "deleted" && !matches!(versions, [only] if only.value.is_some()) => "Tombstone".into(),
+        [one] => format!("Has {one}"),
+        several => format!("Has {} siblings", several.len()),
     }
 }
 
@@ -192,20 +147,14 @@ mod tests {
     use crate::fixture::{Fixture, cart, cluster, key, node};
     use crate::model::Selection;
     use quorate_core::membership::State;
-    use quorate_core::sim::player::Update;
     use quorate_core::view::ProcessState;
     use std::collections::BTreeMap;
 
     fn captions(fixture: Fixture, selection: Selection) -> BTreeMap<String, String> {
-        let mut model = Model::default();
-        let mut frame = fixture.frame(vec![]);
-        frame.key = Some(cart());
-        model.absorb(Update::Frame(frame), 0.0);
-        model.selection = selection;
-        faces(&model)
-            .into_iter()
-            .map(|face| (face.node.to_string(), format!("{} / {}", face.title, face.detail)))
-            .collect()
+        let mut model = crate::fixture::model(fixture);
+        (model.key, model.selection) = (Some(cart()), selection);
+        let faces = faces(&model).into_iter();
+        faces.map(|face| (face.node.to_string(), format!("{} / {}", face.title, face.detail))).collect()
     }
 
     #[test]
@@ -224,12 +173,8 @@ mod tests {
 
     #[test]
     fn failures_take_priority_in_captions() {
-        let fixture = cluster(5).down("D", ProcessState::Crashed).down("E", ProcessState::Stopped).believed(
-            &["A", "C"],
-            "B",
-            State::Suspect,
-        );
-        let captions = captions(fixture, Selection::Key(key("cart")));
+        let fixture = cluster(5).down("D", ProcessState::Crashed).down("E", ProcessState::Stopped);
+        let captions = captions(fixture.believed(&["A", "C"], "B", State::Suspect), Selection::Key(key("cart")));
         assert_eq!(captions["B"], "Suspected / by A and C");
         assert_eq!(captions["D"], "Crashed / replica 3");
         assert_eq!(captions["E"], "Stopped / gracefully");
@@ -251,11 +196,7 @@ mod tests {
     fn the_description_matches_the_drawing() {
         let mut model = crate::fixture::model(cluster(5).believed(&["A", "C", "D"], "B", State::Suspect));
         model.toggle_mark(&node("B"));
-        let descriptions: Vec<_> = faces(&model).iter().map(Face::description).collect();
-        assert_eq!(
-            descriptions.get(1).map(String::as_str),
-            Some("Node B, suspected by most. Suspected, by A, C and D. Marked")
-        );
-        assert_eq!(descriptions.first().map(String::as_str), Some("Node A, alive"));
+        let descriptions = [0, 1].map(|index| face_of(&model, &model.view.nodes[index]).description());
+        assert_eq!(descriptions, ["Node A, alive", "Node B, suspected by most. Suspected, by A, C and D. Marked"]);
     }
 }

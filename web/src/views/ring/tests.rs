@@ -11,7 +11,7 @@ use quorate_core::sim::player::{Command, Speed};
 use quorate_core::sim::script::Instruction;
 use quorate_core::sim::{Action, Setting};
 use quorate_core::time::Time;
-use quorate_core::view::{KeyView, ProcessState};
+use quorate_core::view::{KeyView, ProcessState, TokenView};
 
 use super::draw::draw;
 use super::layout::Layout;
@@ -23,11 +23,11 @@ use crate::model::{Model, Selection};
 use crate::playground::demo::control::Positions;
 use crate::playground::demo::file::Demo;
 use crate::playground::demo::rehearsal::Rehearsal;
-use crate::render::draw_list::{DrawList, Glyph, Point, Shape, Token};
+use crate::render::draw_list::{DrawList, Glyph, Mark, Point, Shape, Token};
 use crate::render::text_box::layout_problems;
 use crate::views::common::drawing::Size;
 use crate::views::common::sheet::Spot;
-use crate::views::testing::count;
+use crate::views::testing::{assert_words, count, has_word};
 
 const DESK: Size = Size::new(816.0, 446.0);
 const SIZES: [Size; 6] = [
@@ -55,10 +55,6 @@ fn crosses(list: &DrawList) -> usize {
 fn glyphs(list: &DrawList) -> Vec<(Glyph, Point)> {
     let glyph = |shape: &Shape| if let Shape::Glyph(glyph, at, _) = shape { Some((*glyph, *at)) } else { None };
     list.marks.iter().filter_map(|mark| glyph(&mark.shape)).collect()
-}
-
-fn has_word(list: &DrawList, wanted: &str) -> bool {
-    list.words().any(|word| word == wanted)
 }
 
 fn showing(mut model: Model, layers: &[&str]) -> Model {
@@ -117,10 +113,7 @@ fn the_band_covers_the_ring_in_colours_with_a_bounded_number_of_arcs() {
     for (nodes, tokens) in [(1, 1), (3, 4), (3, 256), (5, 1_024), (200, 256)] {
         let mut model = model(cluster(usize::from(nodes)));
         let position = |index: u32| Position::of_bytes(&index.to_be_bytes()).short();
-        let token = |index| quorate_core::view::TokenView {
-            hash: position(index),
-            owner: u16::try_from(index % u32::from(nodes)).expect("few"),
-        };
+        let token = |index| TokenView { hash: position(index), owner: (index % u32::from(nodes)) as u16 };
         model.view.ring.tokens = (0..u32::from(nodes) * tokens).map(token).collect();
         model.view.ring.tokens.sort_by_key(|token| token.hash);
         let shares: f64 = Shares::of(&model.view.ring).0.iter().map(|(_, share)| share).sum();
@@ -159,9 +152,7 @@ fn the_keys_that_moved_are_those_that_the_new_node_stores() {
     assert_eq!((&facts["moved"], &*facts["moved_to"]), (&stored.to_string(), "D"));
     let by_modulo = model.distribution.keys.iter().filter(|hash| *hash % 3 != *hash % 4).count();
     assert_eq!(facts["modulo_moved"], by_modulo.to_string());
-    let is_outlined = |mark: &&crate::render::draw_list::Mark| {
-        mark.style.stroke == Some(Token::Ink) && mark.style.fill == Some(Token::Member(3))
-    };
+    let is_outlined = |mark: &&Mark| mark.style.stroke == Some(Token::Ink) && mark.style.fill == Some(Token::Member(3));
     assert_eq!(drawn(model).marks.iter().filter(is_outlined).count().to_string(), facts["moved"]);
 }
 
@@ -178,8 +169,7 @@ fn a_walk_is_drawn_only_if_the_replicas_are_the_next_nodes_clockwise() {
 fn the_pin_has_the_name_and_the_remaining_ttl_of_its_key_at_every_position() {
     for step in 0..32_u32 {
         let model = watching(model(cluster(5)), ending(KeyView { hash: step << 27, ..cart() }, 0, 8_000));
-        let list = drawn(&model);
-        assert!(has_word(&list, "cart") && has_word(&list, "8 s left"), "{step}: {:?}", Vec::from_iter(list.words()));
+        assert_words(&drawn(&model), &["cart", "8 s left"]);
     }
 }
 
@@ -187,9 +177,7 @@ fn the_pin_has_the_name_and_the_remaining_ttl_of_its_key_at_every_position() {
 fn nodes_show_their_status_and_their_share() {
     let fixture = cluster(5).down("D", ProcessState::Crashed).believed(&["A", "C", "E"], "B", State::Suspect);
     let list = drawn(&model(fixture));
-    for word in ["Crashed", "Suspected", "alice"] {
-        assert!(has_word(&list, word), "{word}: {:?}", Vec::from_iter(list.words()));
-    }
+    assert_words(&list, &["Crashed", "Suspected", "alice"]);
     assert!(list.marks.iter().any(|mark| mark.style.fill == Some(Token::Copy)), "the sign of a suspect");
     for size in SIZES {
         let list = draw(&model(cluster(5)), size, Time::ZERO).list;
@@ -283,12 +271,8 @@ fn a_large_cluster_names_the_replicas_and_the_nodes_that_are_down() {
 #[test]
 fn a_thousand_nodes_are_a_few_hundred_bars_and_a_crashed_one_is_visible() {
     let list = drawn(&model(cluster(1_000).down("K", ProcessState::Crashed)));
-    let bars = |token| {
-        list.marks
-            .iter()
-            .filter(|mark| matches!(mark.shape, Shape::Line(..)) && mark.style.stroke == Some(token))
-            .count()
-    };
+    let lines = list.marks.iter().filter(|mark| matches!(mark.shape, Shape::Line(..)));
+    let bars = |token| lines.clone().filter(|mark| mark.style.stroke == Some(token)).count();
     assert!(bars(Token::Lost) == 1 && (200..600).contains(&bars(Token::Node2)), "{}", bars(Token::Node2));
     assert!(has_word(&list, "1000 nodes") && has_word(&list, "1 down"));
 }
@@ -304,8 +288,6 @@ fn a_zone_is_one_arc_with_its_name_and_its_bars_can_be_hit() {
     let layout = Layout::of(&model, DESK);
     assert!(layout.nodes[0].distance(layout.nodes[3]) < layout.nodes[0].distance(layout.nodes[2]));
     let bar = layout.center.step_towards(layout.nodes[7], layout.circle + 9.0);
-    assert_eq!(
-        [bar, layout.center].map(|at| hit(&model, 0, at, Spot::MOUSE)),
-        [Some(Selection::Node(node("H"))), None]
-    );
+    assert_eq!(hit(&model, 0, bar, Spot::MOUSE), Some(Selection::Node(node("H"))));
+    assert_eq!(hit(&model, 0, layout.center, Spot::MOUSE), None);
 }

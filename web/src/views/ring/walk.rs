@@ -96,11 +96,8 @@ fn draw_walk(sheet: &mut Sheet, labels: &mut Labels, model: &Model, layout: &Lay
             break;
         }
         let tip = place - clearance;
-        sheet.list.line(
-            at(track, place),
-            at(layout.inner, *distance),
-            Style::stroke(Token::Ink3, 1.3).dashed(&[3.0, 3.0]),
-        );
+        let tie = Style::stroke(Token::Ink3, 1.3).dashed(&[3.0, 3.0]);
+        sheet.list.line(at(track, place), at(layout.inner, *distance), tie);
         let start = if last == 0.0 { 0.0 } else { last + clearance };
         sheet.list.push(Shape::Arc { center: layout.center, radius: track, start: pin + start, end: pin + tip }, style);
         sheet.list.arrow(at(track, tip - 8.0 / track), at(track, tip), style);

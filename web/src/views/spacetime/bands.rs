@@ -28,13 +28,9 @@ fn cuts(model: &Model, lanes: &Lanes) -> BTreeMap<(Time, Option<Time>), Vec<Link
         link.cut && link.since <= lanes.now.min(lanes.end) && link.until.is_none_or(|until| until > lanes.start)
     });
     for link in seen {
-        cuts.entry((link.since, link.until)).or_default().push(LinkView {
-            from: link.from.clone(),
-            to: link.to.clone(),
-            cut: true,
-            loss_per_million: link.loss_per_million,
-            since: link.since,
-        });
+        let (from, to, since) = (link.from.clone(), link.to.clone(), link.since);
+        let cut = LinkView { from, to, cut: true, loss_per_million: link.loss_per_million, since };
+        cuts.entry((since, link.until)).or_default().push(cut);
     }
     cuts
 }

@@ -23,15 +23,15 @@ struct Bucket {
 /// Draws the number of messages sent and received, and marks losses.
 pub(super) fn draw(list: &mut DrawList, Scene { model, lanes, cast, .. }: &Scene<'_>) {
     let (begin, end) = (lanes.along(lanes.start), lanes.far_edge());
-    let steps = to_index((end - begin) / STEP) + 1;
+    let steps = (((end - begin) / STEP) as usize) + 1;
     let mut buckets = vec![Bucket::default(); steps * cast.count().max(1)];
     for arrow in arrows(model, lanes) {
         let lost = matches!(arrow.end, End::Lost(..));
         let ends = [(cast.lane(&arrow.from), Some(arrow.sent_at), false), (cast.lane(&arrow.to), arrow.end.at(), lost)];
         for (lane, at, lost) in ends {
             let Some((lane, at)) = lane.zip(at).filter(|(_, at)| lanes.shows(*at)) else { continue };
-            let step = to_index((lanes.along(at) - begin) / STEP).min(steps - 1);
-            let Some(bucket) = buckets.get_mut(to_index(lane) * steps + step) else { continue };
+            let step = (((lanes.along(at) - begin) / STEP) as usize).min(steps - 1);
+            let Some(bucket) = buckets.get_mut(lane as usize * steps + step) else { continue };
             if is_background(arrow.kind) {
                 bucket.gossip += 1;
             } else {
@@ -66,9 +66,4 @@ fn bars(list: &mut DrawList, lanes: &Lanes, lane: f64, along: f64, bucket: Bucke
         let at = lanes.turned(along + STEP / 2.0, across);
         list.push(Shape::Cross(at, 6.0), Style::stroke(Token::Lost, 1.8));
     }
-}
-
-#[expect(clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "a number of pixels or a lane")]
-fn to_index(value: f64) -> usize {
-    value.clamp(0.0, 1e6) as usize
 }

@@ -89,12 +89,8 @@ impl Lanes {
         if self.moments.is_empty() {
             return self.start + self.end.since(self.start).mul_f64(share);
         }
-        let wanted = share / LAST * self.gaps();
-        let nearest = (0_u32..).zip(&self.moments).min_by(|(a, _), (b, _)| {
-            let far = |index: u32| (f64::from(index) - wanted).abs();
-            far(*a).total_cmp(&far(*b))
-        });
-        nearest.map_or(self.start, |(_, at)| *at)
+        let nearest = (share / LAST * self.gaps()).round() as usize;
+        self.moments.get(nearest).copied().unwrap_or(self.end)
     }
 
     /// Converts an offset along the lanes to a fraction of their length, from 0 to 1.

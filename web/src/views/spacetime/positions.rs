@@ -2,7 +2,7 @@
 
 use std::collections::HashMap;
 
-use quorate_core::event::{Event, EventKind};
+use quorate_core::event::{Event, EventKind, MessageKind};
 use quorate_core::id::NodeId;
 use quorate_core::membership::ChangeKind;
 use quorate_core::time::Time;
@@ -13,6 +13,7 @@ use crate::model::filter::Family;
 use crate::model::trace::{Arrow, End};
 use crate::model::{Model, Selection};
 use crate::render::draw_list::Point;
+use crate::views::common::distinct::distinct_by;
 use crate::views::common::notable::notable;
 
 /// Hit radius of a mark, in pixels.
@@ -103,11 +104,7 @@ fn own_lanes(model: &Model) -> Vec<usize> {
     if count <= NODE_LANES_MAX {
         return (0..count).collect();
     }
-    let mut own = notable(model);
-    own.truncate(NODE_LANES_MAX - 1);
-    let first = (0..count).filter(|place| !own.contains(place)).take(NODE_LANES_MAX - 1 - own.len());
-    let first: Vec<_> = first.collect();
-    own.extend(first);
+    let mut own = distinct_by(notable(model).into_iter().chain(0..count), NODE_LANES_MAX - 1, |place| *place);
     own.sort_unstable();
     own
 }
@@ -200,11 +197,8 @@ pub fn sign_of(model: &Model, number: u64, event: &Event) -> Option<EventSign> {
         EventKind::Stored { .. } => {
             let log = model.trace.log();
             let cause = log.get(log.cause(number)?)?;
-            let is_own = match &cause.kind {
-                EventKind::Requested { .. } => true,
-                EventKind::Delivered { message, .. } => *message == quorate_core::event::MessageKind::Forward,
-                _ => false,
-            };
+            let is_own = matches!(cause.kind, EventKind::Requested { .. })
+                || matches!(cause.kind, EventKind::Delivered { message: MessageKind::Forward, .. });
             return is_own.then_some(EventSign::OwnDisk);
         }
         _ => return None,
@@ -225,10 +219,7 @@ fn event_under(model: &Model, lanes: &Lanes, cast: &LaneMap<'_>, at: Point) -> O
     let moment = lanes.along_of(at);
     let (from, to) = (lanes.moment(moment - REACH), lanes.moment(moment + REACH));
     let near = log.between(from, to.min(lanes.now)).filter_map(|(number, event)| {
-        sign_of(model, number, event)?;
-        if !model.diagram_shows_event(event, log.key(number)) {
-            return None;
-        }
+        sign_of(model, number, event).filter(|_| model.diagram_shows_event(event, log.key(number)))?;
         let distance = lanes.place(event.at, cast.own(&event.node)?).distance(at);
         (distance <= REACH).then_some((distance, event.id))
     });

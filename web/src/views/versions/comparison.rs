@@ -25,15 +25,12 @@ impl Verdict {
     /// Applies the replicas' rule: a version replaces those whose dots are in its context.
     pub(super) fn of(left: &Version, right: &Version) -> Self {
         let is_held_together = || left.holders.iter().any(|node| right.holders.contains(node));
+        let key = |version: &Version| version.write.as_ref()?.idempotency_key;
         match (&left.write, &right.write) {
             _ if left.dot == right.dot => Self::Same,
             _ if right.vector.covers(left.dot) => Self::Before,
             _ if left.vector.covers(right.dot) => Self::After,
-            (Some(one), Some(other))
-                if one.idempotency_key.is_some() && one.idempotency_key == other.idempotency_key =>
-            {
-                Self::Retry
-            }
+            _ if key(left).is_some() && key(left) == key(right) => Self::Retry,
             (Some(_), Some(_)) => Self::Concurrent,
             _ if is_held_together() => Self::Concurrent,
             _ => Self::Unknown,

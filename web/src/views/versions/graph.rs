@@ -11,7 +11,8 @@ use super::layers::{CLUSTER, CONTEXTS, VECTORS, WALL_CLOCKS};
 use crate::model::ttl::TtlState;
 use crate::model::{Model, Selection};
 use crate::render::area::Area;
-use crate::render::draw_list::{Align, DrawList, Point, Style, Token};
+use crate::render::draw_list::{Align, DrawList, Point, Shape, Style, Token};
+use crate::render::labels::Line;
 use crate::render::text_box::{best_fit, fit, text_width};
 use crate::text::format;
 use crate::views::cluster::Cluster;
@@ -72,7 +73,12 @@ pub(super) fn draw(cluster: &mut Cluster<'_>, history: &History<'_>, comparison:
             sheet.list.arrow(at(0.5 * layout.column_gap), at(2.0), Style::stroke(Token::Faint, 0.1 * layout.font));
         }
         draw_card(&mut sheet.list, version, is_compared(version), card, layout.font);
-        draw_captions(&mut sheet.list, history, version, has_contexts, card, layout.font);
+        let ([above, status, contexts], x) = (captions(history, version, card.width, layout.font), card.center().x);
+        above.draw(&mut sheet.list, Point::new(x, card.top - 0.8 * layout.font));
+        status.draw(&mut sheet.list, Point::new(x, card.bottom() + 0.85 * layout.font));
+        if has_contexts {
+            contexts.draw(&mut sheet.list, Point::new(x, card.bottom() + (0.85 + LINE) * layout.font));
+        }
         let center = Point::new(card.center().x, card.bottom() - 1.35 * layout.font);
         if shows(&VECTORS) {
             let cells = Area::around(center, card.width - 2.0 * PADDING * layout.font, 1.9 * layout.font);
@@ -171,10 +177,7 @@ impl Layout {
         let (first, last) = (from.x + 0.3 * self.column_gap, child.left - 0.7 * self.column_gap);
         let y = if last - first > self.column_gap { self.lane } else { from.y };
         let corners = [(from.x, from.y), (first, from.y), (first, y), (last, y), (last, to.y)];
-        let corners = corners.map(|(x, y)| Point::new(x, y));
-        for ends in corners.windows(2).filter(|ends| ends[0].distance(ends[1]) > 0.5) {
-            list.line(ends[0], ends[1], style);
-        }
+        list.push(Shape::Path(corners.map(|(x, y)| Point::new(x, y)).into()), style);
         list.arrow(Point::new(last, to.y), to, style);
     }
 }
@@ -190,29 +193,12 @@ fn draw_card(list: &mut DrawList, version: &Version, is_compared: bool, card: Ar
     let has_value = matches!(version.content, Content::Value(_)) && !version.ttl.is_some_and(TtlState::has_expired);
     let (size, weight) = (VALUE_SIZE * font, if has_value { 700 } else { 400 });
     let ink = if has_value && version.is_live() { Token::Ink } else { Token::Ink3 };
-    let text = fit(&version.label(), size, weight, card.width - 2.0 * PADDING * font + 0.5);
-    list.label(
-        Point::new(card.center().x, card.top + (1.2 * font).min(card.height / 2.0)),
-        text,
-        size,
-        weight,
-        Align::Middle,
-        ink,
-    );
+    let at = Point::new(card.center().x, card.top + (1.2 * font).min(card.height / 2.0));
+    Line::new(version.label(), size, weight, ink).within(card.width - 2.0 * PADDING * font + 0.5).draw(list, at);
 }
 
-/// Draws the writer above a card, and the replicas and clients that have the version below it.
-fn draw_captions(
-    list: &mut DrawList,
-    history: &History<'_>,
-    version: &Version,
-    has_contexts: bool,
-    card: Area,
-    font: f64,
-) {
-    let mut line = |y: f64, text: &str, ink: Token| {
-        list.label(Point::new(card.center().x, y), fit(text, font, 400, card.width), font, 400, Align::Middle, ink);
-    };
+/// Names the writer of a version, and the replicas and the clients that have it.
+fn captions(history: &History<'_>, version: &Version, width: f64, font: f64) -> [Line; 3] {
     let client = version.write.as_ref().and_then(|write| write.client.as_deref());
     let above = match (version.ttl, client, &version.issuer) {
         (Some(ttl), ..) => ttl.said(),
@@ -220,7 +206,6 @@ fn draw_captions(
         (None, None, Some(node)) => format!("via {node}"),
         (None, _, None) => String::new(),
     };
-    line(card.top - 0.8 * font, &above, Token::Ink3);
     let holders = version.holders.iter().map(|node| format::badge(node.as_str())).collect::<Vec<_>>().join(", ");
     let (status, ink) = match (version.is_replaced, holders.is_empty()) {
         (false, false) if history.is_sibling_everywhere(version) => (format!("sibling on {holders}"), Token::Lost),
@@ -229,11 +214,9 @@ fn draw_captions(
         (true, true) => ("replaced".into(), Token::Ink3),
         (false, true) => ("no known holder".into(), Token::Ink3),
     };
-    line(card.bottom() + 0.85 * font, &status, ink);
     let clients = history.clients_at(version).join(", ");
-    if has_contexts && !clients.is_empty() {
-        let wordings = [format!("context of {clients}"), format!("{clients} saw it"), clients];
-        let text = best_fit(&wordings, font, 400, card.width);
-        line(card.bottom() + (0.85 + LINE) * font, &text, Token::Quorum);
-    }
+    let wordings = [format!("context of {clients}"), format!("{clients} saw it"), clients.clone()];
+    let contexts = if clients.is_empty() { clients } else { best_fit(&wordings, font, 400, width) };
+    let line = |text, ink| Line::new(text, font, 400, ink).within(width);
+    [line(above, Token::Ink3), line(status, ink), line(contexts, Token::Quorum)]
 }

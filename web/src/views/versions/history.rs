@@ -7,8 +7,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use quorate_core::causality::{Dot, VersionVector};
 use quorate_core::config::Strategy;
-use quorate_core::event::{Event, EventId, EventKind, OperationKind};
-use quorate_core::id::{ActorId, Key, NodeId, RequestKey};
+use quorate_core::event::{Event, EventKind, OperationKind};
+use quorate_core::id::{ActorId, NodeId, RequestKey};
 use quorate_core::time::Time;
 use quorate_core::view::{KeyView, OperationView, PartKind};
 
@@ -262,7 +262,9 @@ impl<'a> History<'a> {
 fn observed_writes(model: &Model, key: &KeyView) -> Vec<Version> {
     let held = key.replicas.iter().flat_map(|replica| &replica.versions);
     let held: BTreeSet<Dot> = held.map(|version| Dot { actor: version.actor, counter: version.counter }).collect();
-    let requests = requests(model, &key.key);
+    // The requests that write the key, by the event of their arrival.
+    let writes = model.operations.values().filter(|one| one.is_of(&key.key) && one.operation != OperationKind::Get);
+    let requests: BTreeMap<_, _> = writes.filter_map(|operation| Some((operation.event?, operation))).collect();
     let mut versions = Vec::new();
     for event in model.trace.log().writes().rev().filter(|event| event.at <= model.playback.now) {
         let is_known = |dot: &Dot| versions.iter().any(|version: &Version| version.dot == *dot);
@@ -296,12 +298,6 @@ fn observed_writes(model: &Model, key: &KeyView) -> Vec<Version> {
     versions.reverse();
     versions.sort_by_key(|version| version.write.as_ref().map(|write| write.at));
     versions
-}
-
-/// Returns the requests that write a key, by the event of their arrival.
-fn requests<'a>(model: &'a Model, key: &Key) -> BTreeMap<EventId, &'a OperationView> {
-    let writes = model.operations.values().filter(|other| other.is_of(key) && other.operation != OperationKind::Get);
-    writes.filter_map(|operation| Some((operation.event?, operation))).collect()
 }
 
 /// Finds the versions that each one replaced directly. A vector inherits theirs, since replicas shorten old contexts.

@@ -3,7 +3,7 @@
 use crate::model::{Model, Selection};
 use crate::render::area::Area;
 use crate::render::draw_list::{Align, Point, Style, Token};
-use crate::render::text_box::fit;
+use crate::render::labels::Line;
 use crate::text::format;
 use crate::views::common::distinct::distinct_by;
 use crate::views::common::sheet::{Sheet, Spot};
@@ -26,8 +26,7 @@ pub(super) fn draw(sheet: &mut Sheet, model: &Model, area: Area, font: f64) {
         let center = Point::new(x, top + (index / columns + 1) as f64 * ROW * font);
         let button = Area::around(center, width - 0.6 * font, (ROW - 0.6) * font);
         sheet.list.push(button.rounded(0.6 * font), Style::stroke(Token::Faint, 1.5));
-        let name = fit(key.as_str(), font, 600, button.width - font);
-        sheet.list.label(center, name, font, 600, Align::Middle, Token::Ink);
+        Line::new(key.as_str(), font, 600, Token::Ink).within(button.width - font).draw(&mut sheet.list, center);
         let says = format!("The key {}.", format::short(key.as_str(), 40));
         sheet.spots.push(Spot::area(button, says, Selection::Key(key.clone())));
     }

@@ -24,7 +24,7 @@ use self::layers::{CLUSTER, COMPARISON, CONTENTS, CONTEXTS, OUTCOMES, VECTORS, W
 use super::common::drawing::{Drawing, Size};
 use super::common::sheet::Sheet;
 use crate::model::Model;
-use crate::render::draw_list::{Point, Style, Token};
+use crate::render::draw_list::{Style, Token};
 use crate::views::cluster::Cluster;
 
 /// The drawing of vector clocks.
@@ -65,8 +65,8 @@ fn draw(model: &Model, size: Size, now: Time) -> Sheet {
         (true, true) => canvas.split_rows(0.47_f64.max(17.0 * font / canvas.height).min(0.52), 0.0),
         (true, false) => {
             let (main, side) = canvas.split_columns(if shows(&CONTENTS) { 0.46 } else { 0.595 }, 2.25 * font);
-            let at = |share: f64| Point::new(side.left - 1.125 * font, side.top + share * side.height);
-            sheet.list.line(at(0.06), at(0.94), Style::stroke(Token::Fainter, 1.0));
+            let x = side.left - 1.125 * font;
+            sheet.list.line(side.at(x, 0.06), side.at(x, 0.94), Style::stroke(Token::Fainter, 1.0));
             (main, side)
         }
     };

@@ -9,6 +9,7 @@ use quorate_core::view::{OperationView, OutcomeView};
 use crate::model::Model;
 use crate::render::area::Area;
 use crate::render::draw_list::{Align, DrawList, Point, Style, Token};
+use crate::render::labels::Line;
 use crate::render::text_box::fit;
 use crate::views::common::distinct::distinct_by;
 use crate::views::common::sheet::Sheet;
@@ -82,14 +83,7 @@ impl<'a> Outcome<'a> {
         let is_tall = panel.height >= PANEL.1 * font;
         let (x, width, gap) = (panel.center().x, panel.width - font, if is_tall { 0.9 } else { 0.1 } * font);
         let mut y = panel.top + 1.3 * font + gap / 2.0;
-        list.label(
-            Point::new(x, y),
-            fit(self.resolution, 1.15 * font, 700, width),
-            1.15 * font,
-            700,
-            Align::Middle,
-            Token::Ink,
-        );
+        Line::new(self.resolution, 1.15 * font, 700, Token::Ink).within(width).draw(list, Point::new(x, y));
         y += gap;
         for line in self.lines() {
             y += LINE * font;
@@ -110,8 +104,7 @@ impl<'a> Outcome<'a> {
             let center = Point::new(x, y + (2.2 + row * (VALUE_HEIGHT + 0.4)) * font);
             let chip = Area::around(center, width / columns - 0.5 * font, VALUE_HEIGHT * font);
             list.push(chip.rounded(0.4 * font), Style::fill(Token::Fainter));
-            let text = fit(value, 1.15 * font, 700, chip.width - 0.4 * font);
-            list.label(center, text, 1.15 * font, 700, Align::Middle, Token::OnSegment);
+            Line::new(value, 1.15 * font, 700, Token::OnSegment).within(chip.width - 0.4 * font).draw(list, center);
         }
     }
 }

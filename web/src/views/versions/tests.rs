@@ -1,6 +1,6 @@
 //! Tests of the drawing: its comparison against simulated replicas, what it says of each version, and its layout.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use quorate_core::causality::{Dot, VersionVector};
@@ -17,6 +17,7 @@ use crate::fixture::{Fixture, cart, cluster, ending, event, key, name, node};
 use crate::model::Selection;
 use crate::render::text_box::layout_problems;
 use crate::views::common::sheet::Spot;
+use crate::views::testing::assert_words;
 
 const DESKTOP: Size = Size::new(800.0, 400.0);
 
@@ -243,8 +244,7 @@ fn holders_stale_replicas_and_contexts_are_named() {
             "Context of alice: A:1 B:0 C:0.",
         ]
     );
-    let labels: BTreeSet<_> = sheet.list.words().collect();
-    assert!(labels.is_superset(&["held by A, C", "stale on B", "context of alice"].into()), "{labels:?}");
+    assert_words(&sheet.list, &["held by A, C", "stale on B", "context of alice"]);
     model.operations.insert(8, OperationView { id: 8, client: "carol".into(), ..model.operations[&7].clone() });
     assert!(draw(&model, DESKTOP, model.playback.now).list.words().any(|word| word == "alice, carol saw it"));
 }

@@ -54,15 +54,10 @@ pub fn canvas_content(model: &Model, lanes: &Lanes) -> CanvasContent {
     evicted::draw(&mut list, &scene);
     axis(&mut list, lanes);
     bands::draw(&mut list, model, lanes, &scene.cast);
-    for name in model.clients() {
-        client_lane(&mut list, model, lanes, &scene.cast, name);
-    }
+    plain_lanes(&mut list, &scene);
     for node in &model.view.nodes {
         node_lane(&mut list, model, lanes, &scene.cast, &node.node);
         clock_skew::draw(&mut list, &scene, &node.node);
-    }
-    if let Some((lane, count)) = scene.cast.others() {
-        others_lane(&mut list, lanes, lane, count);
     }
     let is_counted = positions::drawn(model, lanes).count() > ARROWS_MAX;
     // Highlighted operations get label space first, then the newest.
@@ -143,24 +138,21 @@ fn lane_line(list: &mut DrawList, lanes: &Lanes, lane: f64, from: Time, to: Time
     }
 }
 
-fn client_lane(list: &mut DrawList, model: &Model, lanes: &Lanes, cast: &LaneMap<'_>, name: &str) {
-    let Some(lane) = cast.client(name) else { return };
-    lane_line(list, lanes, lane, lanes.start, lanes.now.min(lanes.end), Style::stroke(Token::Fainter, 1.2));
-    // Even if the lanes are too close for names, the first and last client have space on the outside.
-    let outermost = [model.clients().first(), model.clients().last()].contains(&Some(&name));
-    if lanes.is_lettered() || outermost {
-        let head = lanes.head(lane);
-        list.text(Point::new(head.x, head.y + 4.0), name, 12.0, 400, Align::Middle, Token::Ink2);
+/// Draws the lanes of the clients, and the one shared by all nodes without their own.
+fn plain_lanes(list: &mut DrawList, Scene { model, lanes, cast, .. }: &Scene<'_>) {
+    let mut draw = |lane: f64, style, name: &str, is_outermost: bool| {
+        lane_line(list, lanes, lane, lanes.start, lanes.now.min(lanes.end), style);
+        // Even if the lanes are too close for names, the first and last client have space on the outside.
+        if lanes.is_lettered() || is_outermost {
+            list.label(lanes.head(lane), name, 12.0, 400, Align::Middle, Token::Ink2);
+        }
+    };
+    let outermost = [model.clients().first(), model.clients().last()];
+    for (name, lane) in model.clients().iter().filter_map(|name| Some((name, cast.client(name)?))) {
+        draw(lane, Style::stroke(Token::Fainter, 1.2), name, outermost.contains(&Some(name)));
     }
-}
-
-/// Draws the lane shared by all nodes without their own.
-fn others_lane(list: &mut DrawList, lanes: &Lanes, lane: f64, count: usize) {
-    let style = Style::stroke(Token::Faint, 3.0);
-    lane_line(list, lanes, lane, lanes.start, lanes.now.min(lanes.end), style);
-    if lanes.is_lettered() {
-        let head = lanes.head(lane);
-        list.text(Point::new(head.x, head.y + 4.0), format!("{count} more"), 11.0, 500, Align::Middle, Token::Ink2);
+    if let Some((lane, count)) = cast.others() {
+        draw(lane, Style::stroke(Token::Faint, 3.0), &format!("{count} more"), false);
     }
 }
 
@@ -169,10 +161,8 @@ fn node_lane(list: &mut DrawList, model: &Model, lanes: &Lanes, cast: &LaneMap<'
     let style = Style::stroke(if lanes.is_lettered() { Token::Faint } else { Token::Fainter }, 1.2);
     let mut up_since = lanes.start;
     let last = lanes.now.min(lanes.end);
-    for spell in model.trace.spells().filter(|spell| spell.node == *name) {
-        if spell.until.is_some_and(|until| until < lanes.start) {
-            continue;
-        }
+    let spells = model.trace.spells().filter(|spell| spell.node == *name);
+    for spell in spells.filter(|spell| spell.until.is_none_or(|until| until >= lanes.start)) {
         lane_line(list, lanes, lane, up_since, spell.since.min(last), style);
         up_since = spell.until.unwrap_or(Time(u64::MAX)).max(lanes.start);
         let begins_here = lanes.shows(spell.since);
@@ -305,16 +295,14 @@ fn arrow_line(list: &mut DrawList, scene: &Scene<'_>, arrow: &Arrow, in_story: b
 fn quorum(scene: &Scene<'_>, operation: &OperationView) {
     let lanes = scene.lanes;
     let Some(lane) = operation.coordinator.as_ref().and_then(|node| scene.cast.node(node)) else { return };
-    for vote in operation.votes.iter().filter(|vote| vote.decisive) {
-        if lanes.shows(vote.at) {
-            let at = lanes.place(vote.at, lane);
-            let belongs = scene.emphasis.has_operation(operation);
-            let opacity = if belongs { 1.0 } else { DIMMED };
-            let is_ringed = scene.notes.borrow_mut().ring(at, Style::stroke(Token::Quorum, 2.2).opacity(opacity));
-            if is_ringed && belongs && lanes.is_lettered() && !lanes.downward {
-                let letter = if operation.operation == OperationKind::Get { "R" } else { "W" };
-                scene.note(Point::new(at.x, at.y - 13.0), format!("{letter} met"), 600, Align::Middle, Token::Ink);
-            }
+    for vote in operation.votes.iter().filter(|vote| vote.decisive && lanes.shows(vote.at)) {
+        let at = lanes.place(vote.at, lane);
+        let belongs = scene.emphasis.has_operation(operation);
+        let opacity = if belongs { 1.0 } else { DIMMED };
+        let is_ringed = scene.notes.borrow_mut().ring(at, Style::stroke(Token::Quorum, 2.2).opacity(opacity));
+        if is_ringed && belongs && lanes.is_lettered() && !lanes.downward {
+            let letter = if operation.operation == OperationKind::Get { "R" } else { "W" };
+            scene.note(Point::new(at.x, at.y - 13.0), format!("{letter} met"), 600, Align::Middle, Token::Ink);
         }
     }
 }

@@ -4,7 +4,7 @@ use super::*;
 use crate::fixture::{Fixture, cluster, event, key, node};
 use crate::model::camera;
 use crate::views::spacetime::{under, unfolded};
-use crate::views::testing::{count, model_with};
+use crate::views::testing::{assert_words, count, has_word, model_with};
 use quorate_core::event::MessageKind::{Gossip, Write};
 use quorate_core::event::{Event, EventKind, LossReason, MessageKind};
 
@@ -30,11 +30,8 @@ fn lanes_at(model: &Model, ms: u64) -> Lanes {
 
 #[test]
 fn every_node_and_client_has_a_lane_with_its_name() {
-    let words: Vec<_> = drawn(cluster(5), vec![], Selection::Nothing).words().map(ToString::to_string).collect();
-    for name in ["alice", "A", "B", "C", "D", "E", "bob", "carol"] {
-        assert!(words.iter().any(|word| word == name), "{name} in {words:?}");
-    }
-    assert!(words.contains(&"2.420 s".into()), "now: {words:?}");
+    let list = drawn(cluster(5), vec![], Selection::Nothing);
+    assert_words(&list, &["alice", "A", "B", "C", "D", "E", "bob", "carol", "2.420 s"]);
 }
 
 #[test]
@@ -66,13 +63,10 @@ fn a_message_is_a_line_whose_slope_is_its_latency() {
 #[test]
 fn a_skewed_clock_has_its_own_axis_from_when_it_was_set() {
     let set = |id, ms, offset_ms| event(id, None, ms, "A", EventKind::ClockSet { offset_ms });
-    let words = |events| -> Vec<String> {
-        drawn(cluster(2), events, Selection::Nothing).words().map(ToString::to_string).collect()
-    };
-    assert!(!words(vec![]).iter().any(|word| word.starts_with("2.7")), "no clock is skewed");
-    let wrong = words(vec![set(1, 2_300, 300)]);
-    assert!(wrong.contains(&"2.700 s".into()), "{wrong:?}");
-    assert!(!words(vec![set(1, 2_300, 300), set(2, 2_350, 0)]).contains(&"2.700 s".into()), "the clock was corrected");
+    let list = |events| drawn(cluster(2), events, Selection::Nothing);
+    assert!(!list(vec![]).words().any(|word| word.starts_with("2.7")), "no clock is skewed");
+    assert_words(&list(vec![set(1, 2_300, 300)]), &["2.700 s"]);
+    assert!(!has_word(&list(vec![set(1, 2_300, 300), set(2, 2_350, 0)]), "2.700 s"), "the clock was corrected");
 }
 
 #[test]
@@ -91,10 +85,7 @@ fn a_crash_is_a_cross_and_the_lane_has_a_gap_until_the_restart() {
 #[test]
 fn an_operation_is_a_bar_with_its_outcome_and_its_quorum() {
     let list = drawn(cluster(5).put(7, Some(OutcomeView::Written)), vec![], Selection::Operation(7));
-    let words: Vec<_> = list.words().collect();
-    for word in ["put cart", "ok", "W met"] {
-        assert!(words.contains(&word), "{word} in {words:?}");
-    }
+    assert_words(&list, &["put cart", "ok", "W met"]);
 }
 
 #[test]
@@ -133,14 +124,9 @@ fn the_causal_cone_of_the_focus_is_highlighted_and_the_rest_is_dimmed() {
 fn the_order_axis_folds_gossip_into_numbered_dots_unless_filtered() {
     let sent = |number, at| sent(Gossip, number, None, at, ["A", "B"]);
     let delivered = |number, at| delivered(Gossip, number, number - 1, at, ["A", "B"]);
-    let events = vec![
-        event(1, None, 2_300, "A", EventKind::Crashed),
-        sent(2, 2_310),
-        delivered(3, 2_312),
-        sent(4, 2_320),
-        delivered(5, 2_322),
-        sent(6, 2_330),
-    ];
+    let crashed = event(1, None, 2_300, "A", EventKind::Crashed);
+    let events =
+        vec![crashed, sent(2, 2_310), delivered(3, 2_312), sent(4, 2_320), delivered(5, 2_322), sent(6, 2_330)];
     let mut model = model_with(cluster(2), events);
     let mut drawn = |filter: &str| {
         for change in [camera::Change::Axis(camera::Axis::Order), camera::Change::Filter(filter.into())] {
@@ -195,16 +181,9 @@ fn in_a_large_cluster_notable_nodes_have_lanes_and_the_others_share_one() {
         let fixture = cluster(nodes).down("Z", quorate_core::view::ProcessState::Crashed);
         let fixture = fixture.message("Z", "M1", Write, 2_400, 2_410).message("M1", "L1", Gossip, 2_400, 2_410);
         let list = drawn(fixture, vec![at_a(2_390)], Selection::Node(node("K")));
-        let words: Vec<_> = list.words().collect();
-        let more = format!("{} more", nodes - 9);
-        for word in ["A", "K", "Z", "alice", "carol", &more] {
-            assert!(words.contains(&word), "{word} in {words:?}");
-        }
-        assert_eq!(
-            count(&list, |shape| matches!(shape, Shape::Glyph(..))),
-            1,
-            "messages within the shared lane are left out"
-        );
+        assert_words(&list, &["A", "K", "Z", "alice", "carol", &format!("{} more", nodes - 9)]);
+        let messages = count(&list, |shape| matches!(shape, Shape::Glyph(..)));
+        assert_eq!(messages, 1, "messages within the shared lane are left out");
         assert!(list.marks.len() < 300, "{} marks", list.marks.len());
     }
 }
