@@ -2,8 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use crate::model::Selection;
-use crate::platform::browser::{is_present, keep, kept, media_matches};
+use crate::platform::browser::{keep, kept, media_matches};
 
 /// The windows that show one pane at a time; `narrow.css` has the same query.
 const PHONE: &str = "(max-width: 699px)";
@@ -138,16 +137,6 @@ impl Panes {
     pub fn dismiss(&mut self, pane: Pane) {
         if !self.preferred.contains(&pane) {
             self.open.remove(&pane);
-        }
-    }
-
-    /// Reveals the inspector for a new selection, unless it was made in a drawing: the drawing would shrink, and
-    /// its nodes would move under the pointer.
-    pub fn reveal_selection(&mut self, selection: &Selection) {
-        if *selection != Selection::Nothing
-            && !is_present(".stage-view:hover, .stage-ground:focus-within, .spot-menu, .lanes:hover")
-        {
-            self.reveal(Pane::Inspector);
         }
     }
 }

@@ -8,17 +8,14 @@ use crate::model::{Model, Selection};
 use crate::text::format;
 use crate::views::common::msg::{Dispatch, ViewMsg};
 
-/// Renders the status line. The style sheet shows the remark only while the controls, which also show it, are hidden.
-pub fn status_line(model: &Model, remark: Option<&str>, dispatch: &Dispatch) -> Html {
+/// Renders the status line.
+pub fn status_line(model: &Model, dispatch: &Dispatch) -> Html {
     let selection = model.selection.clone();
     let onclick = dispatch.reform(move |_: MouseEvent| ViewMsg::Inspect(selection.clone()));
     let has_selection = (model.selection != Selection::Nothing).then_some("has-selection");
     html! {
         <div class="status-line">
-            <div class="status-text">
-                if let Some(remark) = remark { <p class="status-remark">{remark}</p> }
-                {story::newest(model, dispatch)}
-            </div>
+            <div class="status-text">{story::newest(model, dispatch)}</div>
             <button class={classes!("inspect", has_selection)} {onclick}>{"Inspect "}{subject(model)}</button>
         </div>
     }

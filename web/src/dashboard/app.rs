@@ -324,7 +324,6 @@ impl Dashboard {
     fn handle_view_message(&mut self, msg: ViewMsg) {
         match msg {
             ViewMsg::Select(selection) | ViewMsg::Look(selection, _) => {
-                self.panes.reveal_selection(&selection);
                 // The drawing keeps its key while one of its nodes or links is selected.
                 let key = self.model.borrow().key_to_watch();
                 self.model.borrow_mut().topic = key.filter(|_| selection != Selection::Nothing);

@@ -96,7 +96,7 @@ pub fn DrawingsPage(props: &Props) -> Html {
                         {"A sample of the requests since this page was opened. Under load, most are not traced."}
                     </p>
                 }
-                {status_line(&model, None, &live.dispatch)}
+                {status_line(&model, &live.dispatch)}
             </section>
             if is_inspecting {
                 <aside class="right" aria-label="Inspector">
@@ -131,7 +131,7 @@ fn key_form(dispatch: &Dispatch) -> Html {
         let selection = if name.is_empty() { Ok(Selection::Nothing) } else { Key::new(&name).map(Selection::Key) };
         input.set_custom_validity(&selection.as_ref().err().map(ToString::to_string).unwrap_or_default());
         match selection {
-            Ok(selection) => dispatch.emit(ViewMsg::Select(selection)),
+            Ok(selection) => dispatch.emit(ViewMsg::Inspect(selection)),
             Err(_) => _ = input.report_validity(),
         }
     };

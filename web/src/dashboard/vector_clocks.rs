@@ -16,7 +16,7 @@ use super::session::Session;
 use crate::model::Selection;
 use crate::platform::browser::value_of;
 use crate::text::format;
-use crate::views::common::msg::{Dispatch, select};
+use crate::views::common::msg::{Dispatch, ViewMsg};
 
 /// The polling interval, in milliseconds.
 const POLL_INTERVAL_MS: u32 = 1_000;
@@ -126,7 +126,8 @@ fn sign(kind: &str) -> Html {
 }
 
 fn line(entry: &OperationLogEntry, dispatch: &Dispatch) -> Html {
-    let onclick = select(dispatch, Key::new(&entry.key).ok().map_or(Selection::Nothing, Selection::Key));
+    let selection = Key::new(&entry.key).map_or(Selection::Nothing, Selection::Key);
+    let onclick = dispatch.reform(move |_| ViewMsg::Inspect(selection.clone()));
     let value = entry.value.as_ref().map(|value| format::short(value.get(), 80));
     let at = js_sys::Date::new(&(entry.timestamp as f64 * 1_000.0).into());
     let counters = entry.vector_clock.clocks.iter();

@@ -2,14 +2,12 @@
 
 use quorate_core::id::NodeId;
 use quorate_core::membership::State;
-use quorate_core::sim::{Action, CrashEffect};
 use quorate_core::view::{MemberView, NodeView, ProcessState};
 use yew::prelude::*;
 
-use super::action_button::action_button;
+use super::action_button::menu_buttons;
 use super::changes::last_change;
 use crate::components::node_disc::disc;
-use crate::model::faults::HostFault;
 use crate::model::membership::SeenState;
 use crate::model::node_status::is_reporting;
 use crate::model::{Model, NodeStatus, Selection, explain};
@@ -47,6 +45,8 @@ pub(super) fn panel(model: &Model, node: &NodeView, dispatch: &Dispatch) -> Html
         ring.tokens.iter().filter(|token| ring.owners.get(usize::from(token.owner)) == Some(&node.node)).count();
     // A process that is down has no view of the cluster.
     let (runs, reports) = (node.process == ProcessState::Running, is_reporting(node));
+    let name = node.node.clone();
+    let mark = dispatch.reform(move |_| ViewMsg::ToggleMark(name.clone()));
     html! {
         <>
             <p class="eyebrow"><span>{"Node"}</span><span>{node.zone.as_str()}</span></p>
@@ -56,7 +56,8 @@ pub(super) fn panel(model: &Model, node: &NodeView, dispatch: &Dispatch) -> Html
                     <><br /><span class="ailment">{format::sentence(ailment.title())}{" "}{ailment.extent()}</span></>
                 })}
             </p>
-            if !model.is_real { {actions(model, node, dispatch)} }
+            {menu_buttons(model, &model.selection, dispatch)}
+            if !model.is_real { <div class="actions"><button class="button quiet" onclick={mark}>{"Mark"}</button></div> }
             <dl class="facts">
                 <dt>{"keys"}</dt><dd>if reports || !model.is_real { {node.keys} } else { {"unknown"} }</dd>
                 <dt>{"tokens"}</dt><dd>{owned}</dd>
@@ -98,32 +99,6 @@ fn hints_for(model: &Model, name: &NodeId) -> Html {
             <h2>{format!("Hints for {name}")}</h2>
             <ul class="changes">{for keepers.iter().map(line)}</ul>
         </section>
-    }
-}
-
-fn actions(model: &Model, node: &NodeView, dispatch: &Dispatch) -> Html {
-    let button = |label: &str, action: Action| action_button(model, label, vec![action], dispatch);
-    let name = || node.node.clone();
-    let mark = {
-        let name = name();
-        dispatch.reform(move |_: MouseEvent| ViewMsg::ToggleMark(name.clone()))
-    };
-    html! {
-        <div class="actions">
-            if node.process == ProcessState::Running {
-                {button("Crash", Action::Crash { node: name(), disk: CrashEffect::Kept })}
-                if model.host_faults(&node.node).any(|ailment| ailment == HostFault::Paused) {
-                    {button("Resume", Action::Resume { node: name() })}
-                } else {
-                    {button("Pause", Action::Pause { node: name() })}
-                }
-                {button("Stop", Action::Stop { node: name() })}
-                {button("Partition", Action::Partition { groups: vec![vec![name()]] })}
-            } else {
-                {button("Restart", Action::Restart { node: name() })}
-            }
-            <button class="button quiet" onclick={mark}>{"Mark"}</button>
-        </div>
     }
 }
 

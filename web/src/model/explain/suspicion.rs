@@ -46,7 +46,8 @@ pub(super) fn of_change(model: &Model, event: &Event, change: &Change) -> Option
         _ => return None,
     };
     let reason = direct_probes(model, event, change).last().and_then(|probe| no_response::of_message(model, probe));
-    let fault = reason.map(|silence| format!(": {}", silence.reason.because(silence.at))).unwrap_or_default();
+    // Durations count back from the verdict, as the time waited does.
+    let fault = reason.map(|silence| format!(": {}", silence.reason.because(event.at))).unwrap_or_default();
     let verdict =
         if word == "suspects" { format!("{by} suspects {node}.") } else { format!("{by} declares {node} dead.") };
     steps.push(Step::of(event, Sign::Doubt, verdict));

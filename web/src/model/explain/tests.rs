@@ -100,6 +100,7 @@ fn a_missed_write_is_explained_by_its_fault() {
     let model = model(whole(), vec![put()], without_contact);
     let account = missed(&model, &put(), &node("D")).expect("D was skipped");
     assert!(account.answer.contains("A considered it unreachable and sent it no request"), "{}", account.answer);
+    assert_eq!(account.steps[0].text, "A skipped D, and sent the write to the fallback E.");
 }
 
 #[test]
@@ -229,7 +230,7 @@ fn a_suspicion_leads_to_the_failed_probes() {
     assert_eq!(account.question, "Why is D suspected?");
     assert_eq!(
         account.answer,
-        "D did not ack a probe from E or 1 indirect probe: the link E → D was cut 8.0 ms earlier."
+        "D did not ack a probe from E or 1 indirect probe: the link E → D was cut 108 ms earlier."
     );
     let texts: Vec<_> = account.steps.iter().map(|step| step.text.as_str()).collect();
     let expected = [

@@ -23,12 +23,9 @@ use crate::playground::msg::Dialog;
 use crate::playground::palette::Taken;
 
 impl App {
-    /// Selects something for the user, and opens the inspector for it unless that would disturb.
+    /// Selects something for the user. The inspector stays as it is, or the drawing would move under the pointer.
     pub(super) fn select(&mut self, selection: Selection) {
         self.remark = None;
-        if !self.embedded {
-            self.panes.reveal_selection(&selection);
-        }
         self.show(selection);
     }
 

@@ -23,7 +23,7 @@ use web_sys::MessageEvent;
 use yew::prelude::*;
 
 use crate::components::key_listener::on_shortcut;
-use crate::components::panes::Panes;
+use crate::components::panes::{Pane, Panes};
 use crate::components::shortcuts::Shortcut;
 use crate::components::story::spoken;
 use crate::model::pacing::{Request, Response};
@@ -272,6 +272,7 @@ impl App {
             ViewMsg::Asker(client) => self.selected_client = (self.selected_client.0 + 1, client),
             ViewMsg::Do(actions) => self.act(actions),
             ViewMsg::Look(selection, moment) => {
+                self.panes.reveal(Pane::Inspector);
                 self.select(selection);
                 self.seek(moment);
             }

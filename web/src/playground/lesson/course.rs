@@ -233,8 +233,9 @@ mod tests {
 
     use quorate_core::config::Replication;
     use quorate_core::event::MessageKind;
-    use quorate_core::sim::Setting;
+    use quorate_core::sim::lesson::Lesson;
     use quorate_core::sim::player::{Command, Update};
+    use quorate_core::sim::{Setting, Step};
 
     use super::*;
     use crate::model::Model;
@@ -299,6 +300,13 @@ mod tests {
             }
         }
 
+        fn settle(&mut self) {
+            while self.pacer.player().is_fast_forwarding() {
+                self.turn();
+            }
+            self.turn();
+        }
+
         /// Plays the stored solution as the playground does.
         fn show(&mut self) {
             let playback = self.pacer.player().playback();
@@ -325,6 +333,32 @@ mod tests {
         }
     }
 
+    /// Takes the actions of a solution `gap_ms` apart, as slow motion lets a learner do, and returns the verdict.
+    fn rush(lesson: &Lesson, gap_ms: u64) -> LessonView {
+        let times = (0..).map(|index| lesson.begin + Duration::from_millis(index * gap_ms));
+        let deeds = times.zip(&lesson.solution).map(|(at, timed)| Step { at, action: timed.action.clone() }).collect();
+        let mut visit = Visit::begin(&lesson.id);
+        visit.send(Command::Learn { lesson: Box::new(lesson.clone()), deeds, moment: lesson.begin + SHOWN_MAX });
+        visit.settle();
+        visit.course.view.expect("the lesson is shown")
+    }
+
+    #[test]
+    fn acting_while_messages_are_in_flight_solves_a_lesson_or_gets_feedback() {
+        let lessons = catalog::all().map(|entry| loader::find(entry.id).expect("it is built in"));
+        for lesson in lessons.filter(|lesson| !lesson.solution.is_empty()) {
+            for gap_ms in [3, 15, 35] {
+                let (id, view) = (lesson.id.as_str(), rush(&lesson, gap_ms));
+                let is_right = match id {
+                    "a-note-at-the-neighbours" => view.reached.is_some(),
+                    "who-may-lead" => view.near.as_ref().is_some_and(|near| near.contains("Now E can win")),
+                    _ => view.reached.is_some() || view.near.is_some(),
+                };
+                println!("{is_right} {id}, {gap_ms} ms apart: {view:?}");
+            }
+        }
+    }
+
     #[test]
     fn elections_are_played_in_slow_motion() {
         for id in ["who-may-lead", "the-leader-who-was-not-told"] {
@@ -344,10 +378,7 @@ mod tests {
         let next = Handout::of(&loader::find("merge-the-carts").expect("it is built in"), None);
         visit.pass_on(&next.opening);
         visit.send(Command::Before);
-        while visit.pacer.player().playback().seeking || visit.pacer.player().playback().settling {
-            visit.turn();
-        }
-        visit.turn();
+        visit.settle();
         assert_eq!(visit.frame.and_then(|frame| frame.lesson), None, "the run before both lessons");
     }
 

@@ -63,7 +63,7 @@ fn target_of(finding: &Finding) -> Option<ViewMsg> {
     };
     Some(match finding.at {
         Some(at) => ViewMsg::Look(selection, at),
-        None => ViewMsg::Select(selection),
+        None => ViewMsg::Inspect(selection),
     })
 }
 

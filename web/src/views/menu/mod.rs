@@ -39,10 +39,11 @@ pub(crate) fn title(model: &Model, selection: &Selection) -> Option<String> {
     }
 }
 
-/// Returns the name and the actions of each entry of a selection's menu.
+/// Returns the name and the actions of each entry of a selection's menu, except those for each peer.
 pub(crate) fn actions(model: &Model, selection: &Selection) -> Vec<(String, Vec<Action>)> {
     let entries = entries::of(model, selection, &Request::suggested(model, selection));
-    entries.into_iter().map(|entry| (entry.name(), entry.actions)).collect()
+    let own = entries.into_iter().filter(|entry| !matches!(entry.section, Section::Peers(_)));
+    own.map(|entry| (entry.name(), entry.actions)).collect()
 }
 
 #[derive(PartialEq, Properties)]

@@ -13,7 +13,7 @@ use crate::platform::browser::{now_ms, value_of};
 use crate::render::draw_list::Point;
 use crate::text::{describe, format};
 use crate::views::common::canvas::{Canvas, CanvasContent, Subject};
-use crate::views::common::msg::{Dispatch, ViewMsg, select};
+use crate::views::common::msg::{Dispatch, ViewMsg};
 use crate::views::common::props::StageProps;
 use crate::views::common::sheet::Spot;
 use crate::views::menu::{self, Menu};
@@ -233,7 +233,7 @@ fn key(model: &Model, event: &KeyboardEvent) -> Option<ViewMsg> {
         ("ArrowRight", false) => step(model, Direction::Later),
         ("ArrowUp", _) => step(model, Direction::Up),
         ("ArrowDown", _) => step(model, Direction::Down),
-        ("Enter", _) => return model.camera.focus.clone().map(ViewMsg::Select),
+        ("Enter", _) => return model.camera.focus.clone().map(ViewMsg::Inspect),
         ("+" | "=", _) => Change::Zoom(ZOOM_STEP, 0.5),
         ("-" | "_", _) => Change::Zoom(1.0 / ZOOM_STEP, 0.5),
         ("PageUp", _) => Change::Pan(-PAN_STEP),
@@ -317,7 +317,7 @@ fn list(model: &Model, dispatch: &Dispatch) -> Html {
     });
     let row = |(number, event): (u64, &quorate_core::event::Event)| {
         let id = event.id;
-        let onclick = select(dispatch, Selection::Event(id));
+        let onclick = dispatch.reform(move |_| ViewMsg::Inspect(Selection::Event(id)));
         let current = (model.selection == Selection::Event(id)).then_some("true");
         html! {
             <li key={number}><button {onclick} aria-current={current}>
