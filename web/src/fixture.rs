@@ -6,13 +6,14 @@ use std::time::Duration;
 use quorate_core::event::{Event, EventId, EventKind, LossReason, MessageKind, OperationKind};
 use quorate_core::id::{ActorId, Address, Key, NodeId, Zone};
 use quorate_core::membership::State;
-use quorate_core::sim::Setting;
 use quorate_core::sim::player::{Command, Frame, Playback, Player, Update};
 use quorate_core::sim::script::{Instruction, Script};
+use quorate_core::sim::{Action, ClientOperation, CrashEffect, RequestOptions, Setting};
 use quorate_core::time::Time;
 use quorate_core::view::{
-    ClusterView, Endpoint, HostView, KeyView, LinkView, MemberView, MessageView, NodeView, OperationView, OutcomeView,
-    ProcessState, RebalancingView, ReplicaView, RingView, ServerView, TokenView, VersionView, VoteView,
+    ClusterView, ContentView, Endpoint, EntryView, HostView, KeyView, LinkView, MemberView, MessageView, NodeView,
+    OperationView, OutcomeView, ProcessState, RaftMemberView, RaftRole, RebalancingView, ReplicaView, RingView,
+    ServerView, StepView, TokenView, VersionView, VoteView,
 };
 
 use crate::model::Model;
@@ -223,6 +224,39 @@ pub(crate) const fn event_id(number: u32) -> EventId {
 /// Builds an event at node `at_node`.
 pub(crate) fn event(number: u32, cause: Option<u32>, at_ms: u64, at_node: &str, kind: EventKind) -> Event {
     Event { id: event_id(number), cause: cause.map(event_id), at: Time::from_ms(at_ms), node: node(at_node), kind }
+}
+
+pub(crate) fn put(client: &str, at: &str, name: &str, value: &str) -> Action {
+    let operation = ClientOperation::Put { key: key(name), value: value.into(), informed: false };
+    Action::Client { client: client.into(), node: node(at), operation, options: RequestOptions::default() }
+}
+
+pub(crate) fn get(client: &str, at: &str, name: &str) -> Action {
+    let operation = ClientOperation::Get { key: key(name) };
+    Action::Client { client: client.into(), node: node(at), operation, options: RequestOptions::default() }
+}
+
+pub(crate) fn crash(name: &str) -> Action {
+    Action::Crash { node: node(name), disk: CrashEffect::Kept }
+}
+
+/// Builds a Raft member with log entries up to `last`, committed up to `committed`.
+pub(crate) fn raft_member(name: &str, role: RaftRole, term: u64, last: u64, committed: u64) -> RaftMemberView {
+    let (step, key, value) = (StepView::Put, "lock".into(), Some("alice".into()));
+    let content = ContentView::Transaction { step, key, value, is_conditional: false, more: 0 };
+    RaftMemberView {
+        node: node(name),
+        role,
+        term,
+        vote: Some(node("A")),
+        leader: Some(node("A")),
+        last,
+        saved: last,
+        committed,
+        applied: committed,
+        revision: committed,
+        log: (1..=last).map(|index| EntryView { index, term: 1, content: content.clone(), wait: None }).collect(),
+    }
 }
 
 /// Builds node A as the server of stream 7.

@@ -22,8 +22,6 @@ pub fn button(shortcut: Shortcut, playing: bool) -> Html {
     match shortcut {
         Shortcut::PlayOrPause if playing => drawing("solid", html! { <path d="M5.6 4h3v12h-3zM11.4 4h3v12h-3z" /> }),
         Shortcut::PlayOrPause => drawing("solid", html! { <path d="M6 3.8v12.4l10-6.2z" /> }),
-        Shortcut::Step => drawing("solid", html! { <path d="M5 4.5v11l8-5.5zM13.8 4.5h1.8v11h-1.8z" /> }),
-        Shortcut::StepBack => drawing("solid", html! { <path d="M15 4.5v11L7 10zM4.4 4.5h1.8v11H4.4z" /> }),
         Shortcut::Theme => drawing(
             "line",
             html! {<><circle cx="10" cy="10" r="6.6" /><path class="filled" d="M10 3.4a6.6 6.6 0 0 1 0 13.2z" /></>},

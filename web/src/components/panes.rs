@@ -50,7 +50,7 @@ impl Pane {
 }
 
 /// The state of a page's panes.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Panes {
     /// The pane that a phone shows.
     pub current: Pane,

@@ -124,10 +124,8 @@ fn stale_reads(model: &Model, with_requests: bool) -> Vec<Entry> {
 /// Renders the list, newest first, with a toggle for individual requests.
 pub(crate) fn list(model: &Model, dispatch: &Dispatch, with_requests: &UseStateHandle<bool>) -> Html {
     let entries = entries(model, **with_requests);
-    let onclick = {
-        let with_requests = with_requests.clone();
-        Callback::from(move |_: MouseEvent| with_requests.set(!*with_requests))
-    };
+    let (setter, is_on) = (with_requests.setter(), **with_requests);
+    let onclick = move |_| setter.set(!is_on);
     html! {
         <section class="happened">
             <div class="happened-head">

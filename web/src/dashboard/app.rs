@@ -367,9 +367,7 @@ impl Dashboard {
                 self.panes.dismiss(Pane::Inspector);
                 blur_field();
                 self.remark = None;
-                self.model.borrow_mut().topic = None;
-                self.model.borrow_mut().select(Selection::Nothing);
-                self.update_model(Vec::new());
+                self.handle_view_message(ViewMsg::Select(Selection::Nothing));
             }
             // The remaining shortcuts apply only to the simulator.
             _ => {}

@@ -1,6 +1,5 @@
 //! HTTP requests from the browser, with timeouts. `Session` adds the node's address and the token.
 
-use std::fmt;
 use std::rc::Rc;
 
 use gloo::timers::callback::Timeout;
@@ -118,13 +117,16 @@ impl Response {
 }
 
 /// The reason why a request failed.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, thiserror::Error)]
 pub enum Error {
     /// No response arrived. A write may or may not have been applied.
+    #[error("{0}")]
     NoResponse(String),
     /// The status was not 2xx.
+    #[error("{}", .1.error.message)]
     Status(u16, Rc<ErrorResponse>),
     /// The request could not be built, or the response could not be parsed.
+    #[error("{0}")]
     Invalid(String),
 }
 
@@ -162,15 +164,6 @@ impl Error {
     pub fn changed_nothing(&self) -> bool {
         self.status().is_some_and(|status| (400..500).contains(&status))
             || self.code().is_some_and(|code| NOT_EXECUTED.contains(&code))
-    }
-}
-
-impl fmt::Display for Error {
-    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::NoResponse(message) | Self::Invalid(message) => formatter.write_str(message),
-            Self::Status(_, body) => formatter.write_str(&body.error.message),
-        }
     }
 }
 

@@ -9,6 +9,7 @@ pub mod drawings;
 pub mod event_stream;
 pub mod failover;
 pub mod frame;
+mod grid;
 pub mod header;
 pub mod health;
 pub mod http;

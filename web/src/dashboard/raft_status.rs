@@ -134,25 +134,14 @@ fn show_as_of(member: &mut RaftMemberView, before: &RaftMemberView) {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::fixture::node;
-    use quorate_core::view::{ContentView, RaftRole};
+    use crate::fixture::{node, raft_member};
+    use quorate_core::view::RaftRole;
 
     /// Returns a member that has applied all entries up to `last` and reports the entries in `log`.
     fn member(name: &str, last: u64, log: std::ops::RangeInclusive<u64>) -> RaftMemberView {
-        let entry = |index| EntryView { index, term: 1, content: ContentView::Time, wait: None };
-        RaftMemberView {
-            node: node(name),
-            role: RaftRole::Follower,
-            term: 1,
-            vote: None,
-            leader: Some(node("A")),
-            last,
-            saved: last,
-            committed: last,
-            applied: last,
-            revision: last,
-            log: log.map(entry).collect(),
-        }
+        let mut member = raft_member(name, RaftRole::Follower, 1, last, last);
+        member.log.retain(|entry| log.contains(&entry.index));
+        member
     }
 
     #[test]

@@ -134,16 +134,14 @@ impl Default for Metrics {
 impl Metrics {
     /// Counts an event.
     pub fn event(&mut self, event: &Event) {
-        self.add(event.at, |bucket| bucket.events += 1);
-        match &event.kind {
-            EventKind::Repaired { .. } | EventKind::HintDelivered { .. } => {
-                self.add(event.at, |bucket| bucket.repairs += 1);
+        self.add(event.at, |bucket| {
+            bucket.events += 1;
+            match event.kind {
+                EventKind::Repaired { .. } | EventKind::HintDelivered { .. } => bucket.repairs += 1,
+                EventKind::Conflict { siblings, .. } => bucket.siblings = bucket.siblings.max(siblings),
+                _ => {}
             }
-            EventKind::Conflict { siblings, .. } => {
-                self.add(event.at, |bucket| bucket.siblings = bucket.siblings.max(*siblings));
-            }
-            _ => {}
-        }
+        });
     }
 
     /// Counts events that were skipped at high speed up to `at`.

@@ -17,6 +17,7 @@ pub mod metrics;
 pub mod node_status;
 pub mod outcome;
 pub mod pacing;
+mod pacing_state;
 pub mod parts;
 pub mod raft_log;
 mod selection;
@@ -29,6 +30,7 @@ pub mod ttl;
 
 pub use membership::member;
 pub use node_status::NodeStatus;
+pub use pacing_state::Pacing;
 pub use selection::Selection;
 pub use snapshot::Snapshot;
 pub use stage_view::StageView;

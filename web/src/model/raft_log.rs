@@ -111,31 +111,7 @@ fn why(leader: &RaftMemberView, entry: &EntryView, wait: &WaitView) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::fixture::node;
-    use quorate_core::view::{ContentView, StepView};
-
-    fn entry(index: u64, term: u64, wait: Option<WaitView>) -> EntryView {
-        let (step, key, value) = (StepView::Put, "lock".into(), Some("alice".into()));
-        let content = ContentView::Transaction { step, key, value, is_conditional: false, more: 0 };
-        EntryView { index, term, content, wait }
-    }
-
-    /// Builds a member with log entries up to `last`, committed up to `committed`.
-    fn member(name: &str, role: RaftRole, term: u64, last: u64, committed: u64) -> RaftMemberView {
-        RaftMemberView {
-            node: node(name),
-            role,
-            term,
-            vote: Some(node("A")),
-            leader: Some(node("A")),
-            last,
-            saved: last,
-            committed,
-            applied: committed,
-            revision: committed,
-            log: (1..=last).map(|index| entry(index, 1, None)).collect(),
-        }
-    }
+    use crate::fixture::{node, raft_member as member};
 
     fn group(members: Vec<RaftMemberView>, down: &[&str]) -> StrongView {
         StrongView { is_open: true, majority: 2, seats: members, down: down.iter().map(|name| node(name)).collect() }

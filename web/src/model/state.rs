@@ -20,7 +20,7 @@ use super::camera::{Camera, Change};
 use super::membership::{SeenState, StateMatrix};
 use super::node_status;
 use super::node_status::{Failures, NodeStatus, Standings, is_reporting};
-use super::pacing::Pacing;
+use super::pacing_state::Pacing;
 use super::selection::Selection;
 use super::stage_view::StageView;
 use crate::model::clients::{ANONYMOUS_CLIENT, CLIENTS};

@@ -7,6 +7,7 @@ use gloo::timers::callback::Timeout;
 use gloo::utils::{document, window};
 use js_sys::Array;
 use wasm_bindgen::prelude::*;
+use wasm_bindgen_futures::{JsFuture, spawn_local};
 use web_sys::{
     Blob, Element, Event, File, HtmlAnchorElement, HtmlElement, HtmlInputElement, HtmlSelectElement, PointerEvent, Url,
 };
@@ -154,10 +155,8 @@ pub fn show_address(text: &str) -> String {
 pub fn copy(text: &str) {
     // Outside a secure context there is no clipboard, although the binding is not optional.
     if js_sys::Reflect::get(&window().navigator(), &"clipboard".into()).is_ok_and(|clipboard| clipboard.is_object()) {
-        let refused = Closure::once_into_js(|_: JsValue| {});
-        let written = window().navigator().clipboard().write_text(text);
-        let _ = js_sys::Reflect::get(&written, &"catch".into())
-            .and_then(|catch| js_sys::Function::from(catch).call1(&written, &refused));
+        let written = JsFuture::from(window().navigator().clipboard().write_text(text));
+        spawn_local(async move { drop(written.await) });
     }
 }
 
@@ -182,12 +181,8 @@ pub fn save_blob(name: &str, blob: &Blob) {
 
 /// Reads a file as text and passes it to `read`, or `None` on failure.
 pub fn read(file: &File, read: impl FnOnce(Option<String>) + Clone + 'static) {
-    let failed = read.clone();
-    let on_text = Closure::once_into_js(move |text: JsValue| read(text.as_string()));
-    let on_error = Closure::once_into_js(move |_: JsValue| failed(None));
-    let promise = file.text();
-    let _ = js_sys::Reflect::get(&promise, &"then".into())
-        .and_then(|then| js_sys::Function::from(then).call2(&promise, &on_text, &on_error));
+    let text = JsFuture::from(file.text());
+    spawn_local(async move { read(text.await.ok().and_then(|text| text.as_string())) });
 }
 
 /// Returns whether the UI is embedded in another page, and shows only the stage and the playback controls.

@@ -2,7 +2,6 @@
 //! replays the run, so no simulation state is stored. Pure; input is untrusted, and errors explain why a link cannot be
 //! opened.
 
-use std::fmt;
 use std::time::Duration;
 
 use base64::Engine as _;
@@ -86,33 +85,24 @@ pub fn seed(text: &str) -> Option<Seed> {
 }
 
 /// The reason why a link or file cannot be opened.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ShareError {
     /// It was created by another version of the UI.
+    #[error("This link is from another version of the playground and cannot be opened here.")]
     Form,
     /// It exceeds the maximum length.
+    #[error("This link is too long. Share the run as a file, which has no such limit.")]
     TooLong,
     /// It is truncated or corrupt.
+    #[error("This link is truncated or corrupt. Copy the whole link again.")]
     Damaged,
     /// It exceeds the playground's limits on nodes, actions or time.
+    #[error("This run exceeds the playground’s limits: at most 64 nodes and 24 hours.")]
     OutOfRange,
     /// The file does not contain a run.
+    #[error("This file contains no run. Open one saved here or written by quorate sim.")]
     NoRun,
 }
-
-impl fmt::Display for ShareError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            Self::Form => "This link is from another version of the playground and cannot be opened here.",
-            Self::TooLong => "This link is too long. Share the run as a file, which has no such limit.",
-            Self::Damaged => "This link is truncated or corrupt. Copy the whole link again.",
-            Self::NoRun => "This file contains no run. Open one saved here or written by quorate sim.",
-            Self::OutOfRange => "This run exceeds the playground’s limits: at most 64 nodes and 24 hours.",
-        })
-    }
-}
-
-impl std::error::Error for ShareError {}
 
 /// The encoded form. The setting and the step times are delta-encoded to keep links short.
 #[derive(Serialize, Deserialize)]
@@ -139,11 +129,7 @@ pub fn encode(shared: &Shared) -> String {
     let end = setting.iter().rev().zip(usual.iter().rev()).take_while(|(ours, usual)| ours == usual).count();
     setting.truncate(setting.len() - end);
     let mut before = Time::ZERO;
-    let mut since = |at: Time| {
-        let gap = at.0.saturating_sub(before.0);
-        before = at;
-        gap
-    };
+    let mut since = |at: Time| at.0.saturating_sub(std::mem::replace(&mut before, at).0);
     let steps = shared.schedule.steps.iter().map(|step| (since(step.at), step.action.clone())).collect();
     let usual_end = u32::try_from(end).expect("a setting is short");
     let parts =
@@ -218,16 +204,11 @@ fn decode_exact<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, ShareError> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::fixture::{key, node};
+    use crate::fixture::{crash, get, node, put};
     use crate::model::faults;
     use proptest::prelude::*;
     use quorate_core::config::Replication;
-    use quorate_core::sim::{ClientOperation, CrashEffect, RequestOptions};
-
-    fn put(client: &str, at: &str, name: &str, value: &str) -> Action {
-        let operation = ClientOperation::Put { key: key(name), value: value.into(), informed: false };
-        Action::Client { client: client.into(), node: node(at), operation, options: RequestOptions::default() }
-    }
+    use quorate_core::sim::CrashEffect;
 
     fn shared(setting: Setting, steps: Vec<Step>) -> Shared {
         let moment = steps.last().map_or(Time::ZERO, |step| step.at + Duration::from_millis(340));
@@ -240,14 +221,9 @@ mod tests {
             let action = match index % 5 {
                 0 => put("alice", "A", "cart", "milk, eggs"),
                 1 => put("bob", "D", "wishlist", "a bicycle"),
-                2 => Action::Client {
-                    client: "carol".into(),
-                    node: node("C"),
-                    operation: ClientOperation::Get { key: key("cart") },
-                    options: RequestOptions::default(),
-                },
+                2 => get("carol", "C", "cart"),
                 3 => faults::link(&node("A"), &node("D"), index % 2 == 0, 0),
-                _ => Action::Crash { node: node("E"), disk: CrashEffect::Kept },
+                _ => crash("E"),
             };
             Step { at: Time(2_000_000_000 + index * 413_337_331), action }
         });

@@ -86,19 +86,13 @@ fn names(nodes: &[NodeId]) -> String {
 
 /// Renders the hints that other nodes hold for an unreachable node.
 fn hints_for(model: &Model, name: &NodeId) -> Html {
-    let keeper = |node: &NodeView| Some((node.node.clone(), *node.hints.get(name)?));
-    let keepers: Vec<_> = model.view.nodes.iter().filter_map(keeper).filter(|(_, hints)| *hints > 0).collect();
-    if keepers.is_empty() {
-        return html! {};
-    }
-    let line = |(node, hints): &(NodeId, u64)| {
-        html! { <li>{format!("{node} holds {}", format::count(*hints, "hint"))}</li> }
+    let line = |node: &NodeView| {
+        let hints = node.hints.get(name).filter(|hints| **hints > 0)?;
+        Some(html! { <li>{format!("{} holds {}", node.node, format::count(*hints, "hint"))}</li> })
     };
+    let lines: Vec<_> = model.view.nodes.iter().filter_map(line).collect();
     html! {
-        <section>
-            <h2>{format!("Hints for {name}")}</h2>
-            <ul class="changes">{for keepers.iter().map(line)}</ul>
-        </section>
+        if !lines.is_empty() { <section><h2>{format!("Hints for {name}")}</h2><ul class="changes">{for lines}</ul></section> }
     }
 }
 

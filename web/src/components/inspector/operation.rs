@@ -20,24 +20,25 @@ const TRACK: f64 = 138.0;
 
 /// Renders the inspector for an operation.
 pub(super) fn panel(model: &Model, operation: &OperationView, dispatch: &Dispatch) -> Html {
-    if operation.is_strong {
-        return strong(model, operation, dispatch);
-    }
+    let key = format::short(operation.key.as_str(), 28);
     let select_key = select(dispatch, Selection::Key(operation.key.clone()));
-    let verb = format::operation_verb(operation);
-    let written = operation.value.as_deref().map(|value| format::short(value, 120));
+    let show_logs = dispatch.reform(|_: MouseEvent| ViewMsg::Show(StageView::Raft));
     html! {
         <>
             <p class="eyebrow"><span>{"Operation"}</span><span>{&operation.client}</span></p>
-            <p class="title">{Sign::Client.icon()}{verb}{" "}<button class="key-link" onclick={select_key}>{format::short(operation.key.as_str(), 28)}</button></p>
+            <p class="title">{Sign::Client.icon()}{format::operation_verb(operation)}{" "}
+                if operation.is_strong { {key} } else { <button class="key-link" onclick={select_key}>{key}</button> }
+            </p>
             <p class="sub">{format!("from {} to {} at {}", operation.client, operation.node, format::moment(operation.started_at))}
                 {via(operation)}</p>
-            if let Some(value) = written { <p class="value mono"><ins>{value}</ins></p> }
-            {headline(model, operation)}
-            {votes(model, operation)}
+            if let Some(value) = &operation.value { <p class="value mono"><ins>{format::short(value, 120)}</ins></p> }
+            if operation.is_strong { {strong_headline(operation)} } else { {headline(model, operation)}{votes(model, operation)} }
             {ending(model, operation)}
             {super::explanation::accounts(&explain::operation(model, operation), dispatch)}
-            if let Some(key) = model.watched_key() {
+            if operation.is_strong && model.stage != StageView::Raft {
+                <div class="actions"><button class="button quiet" onclick={show_logs}>{"Show the logs"}</button></div>
+            }
+            if let Some(key) = model.watched_key().filter(|_| !operation.is_strong) {
                 <section>
                     <h2>{"Current replicas"}</h2>
                     <p class="quiet-text">{super::key::summary(model, key)}</p>
@@ -48,27 +49,11 @@ pub(super) fn panel(model: &Model, operation: &OperationView, dispatch: &Dispatc
     }
 }
 
-/// Renders the inspector for an operation on a strong key, which has no replica votes.
-fn strong(model: &Model, operation: &OperationView, dispatch: &Dispatch) -> Html {
-    let OperationView { client, node, started_at, .. } = operation;
-    let took = operation.ended_at.map(|ended| format!("+{}", format::duration(ended.since(*started_at))));
-    let onclick = dispatch.reform(|_: MouseEvent| ViewMsg::Show(StageView::Raft));
-    html! {
-        <>
-            <p class="eyebrow"><span>{"Operation"}</span><span>{client}</span></p>
-            <p class="title">{Sign::Client.icon()}{format::operation_verb(operation)}{" "}{format::short(operation.key.as_str(), 28)}</p>
-            <p class="sub">{format!("from {client} to {node} at {}", format::moment(*started_at))}{via(operation)}</p>
-            if let Some(value) = &operation.value { <p class="value mono"><ins>{format::short(value, 120)}</ins></p> }
-            if let Some(took) = took {
-                <p class="big"><b>{took}</b>{for operation.revision.map(|revision| html! { <span>{format!("revision {revision}")}</span> })}</p>
-            }
-            {ending(model, operation)}
-            {super::explanation::accounts(&explain::operation(model, operation), dispatch)}
-            if model.stage != StageView::Raft {
-                <div class="actions"><button class="button quiet" {onclick}>{"Show the logs"}</button></div>
-            }
-        </>
-    }
+/// Renders the latency and the revision of an operation on a strong key, which has no replica votes.
+fn strong_headline(operation: &OperationView) -> Option<Html> {
+    let took = format::duration(operation.ended_at?.since(operation.started_at));
+    let revision = operation.revision.map(|revision| html! { <span>{format!("revision {revision}")}</span> });
+    Some(html! { <p class="big"><b>{format!("+{took}")}</b>{revision}</p> })
 }
 
 fn via(operation: &OperationView) -> Option<String> {

@@ -78,13 +78,9 @@ fn chart(metric: Metric, history: &HistoryResponse, marks: &str, cursor: &UseSta
     let (figure, beside) = metric.reading(history, age);
     let moment = moment(history, age);
     let summary = peak.map_or_else(|| "no data".into(), |peak| format!("peak {}", metric.format(peak)));
-    let set = |read: fn(&Event, usize) -> Option<usize>| {
-        let cursor = cursor.clone();
-        move |event: &Event| cursor.set(read(event, newest))
-    };
-    let (on_input, on_leave, on_blur) =
-        (set(|event, newest| newest.checked_sub(value_of(event).parse().ok()?)), set(|_, _| None), set(|_, _| None));
-    let hovered = cursor.clone();
+    let [slid, hovered, left, blurred] = [(); 4].map(|()| cursor.setter());
+    let oninput =
+        move |event: InputEvent| slid.set(value_of(&event).parse().ok().and_then(|at| newest.checked_sub(at)));
     let onpointermove = move |event: PointerEvent| {
         let share =
             f64::from(event.offset_x()) / f64::from(event.target_unchecked_into::<Element>().client_width().max(1));
@@ -108,9 +104,7 @@ fn chart(metric: Metric, history: &HistoryResponse, marks: &str, cursor: &UseSta
                 <input type="range" min="0" max={newest.to_string()} value={newest.saturating_sub(age).to_string()}
                     aria-label={format!("{} in the last 15 minutes, {summary}", metric.title())}
                     aria-valuetext={format!("{moment}: {figure} {beside}")}
-                    oninput={move |event: InputEvent| on_input(&event)} {onpointermove}
-                    onpointerleave={move |event: PointerEvent| on_leave(&event)}
-                    onblur={move |event: FocusEvent| on_blur(&event)} />
+                    {oninput} {onpointermove} onpointerleave={move |_| left.set(None)} onblur={move |_| blurred.set(None)} />
             </div>
             <div class="trend-axis" aria-hidden="true">
                 <span>{if age == 0 { "15 min ago" } else { "" }}</span><span>{moment}</span>

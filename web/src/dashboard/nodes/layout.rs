@@ -7,6 +7,7 @@ use super::action::{CHANGE_TIMEOUT_MS, ConfirmButton, ConfirmedAction, failure};
 use super::columns::natural;
 use super::edits::Edits;
 use super::plan;
+use crate::dashboard::grid::grid;
 use crate::dashboard::health::fetch::Fetched;
 use crate::dashboard::health::report::Report;
 use crate::dashboard::health::wording::names;
@@ -118,6 +119,8 @@ impl Component for LayoutPanel {
         let mut owners: Vec<_> =
             layout.owners.iter().filter(|owner| node.as_ref().is_none_or(|node| *node == owner.node_id)).collect();
         owners.sort_by_key(|owner| natural(&owner.node_id));
+        let titles = ["Owner", "Weight", "Zone", "Slices synced", "Remove"];
+        let headings = html! { for title in titles { <th scope="col">{title}</th> } };
         // A later version, such as a revert, may have undone the change.
         let applied = self.outcome.iter().flatten().find(|version| **version >= layout.version);
         html! {
@@ -127,20 +130,7 @@ impl Component for LayoutPanel {
                 if owners.is_empty() {
                     <p>{"This node is not an owner in the newest layout."}</p>
                 } else {
-                    <div class="table-scroll" tabindex="0" role="region" aria-label="Owners">
-                        <table class="grid">
-                            <thead>
-                                <tr>
-                                    for title in ["Owner", "Weight", "Zone", "Slices synced", "Remove"] {
-                                        <th scope="col">{title}</th>
-                                    }
-                                </tr>
-                            </thead>
-                            <tbody>
-                                {for owners.into_iter().map(|owner| self.row(context, owner, layout.progress.slices))}
-                            </tbody>
-                        </table>
-                    </div>
+                    {grid("Owners", headings, owners.into_iter().map(|owner| self.row(context, owner, layout.progress.slices)))}
                     {self.controls(context, layout)}
                 }
                 <div role="status">

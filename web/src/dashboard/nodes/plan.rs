@@ -4,6 +4,7 @@ use quorate_client::api::{PlanNode, PlanResponse, PlanTransfer};
 use yew::prelude::*;
 
 use super::columns::natural;
+use crate::dashboard::grid::grid;
 use crate::dashboard::health::wording::{agree, names, percent};
 use crate::text::format;
 
@@ -16,6 +17,10 @@ pub(super) fn view(plan: &PlanResponse, replicas: Option<usize>) -> Html {
     let mut moving: Vec<&PlanNode> = plan.nodes.iter().filter(changes).collect();
     moving.sort_by_key(|node| natural(&node.node_id));
     let waits_for = &plan.waits_for;
+    let headings = html! {<>
+        <th scope="col">{"Node"}</th>
+        for title in ["Data share", "Receives", "Gives up"] { <th scope="col" class="number">{title}</th> }
+    </>};
     html! {
         <div class="layout-plan">
             <h3>
@@ -25,17 +30,7 @@ pub(super) fn view(plan: &PlanResponse, replicas: Option<usize>) -> Html {
             if moving.is_empty() {
                 <p>{"No data would move."}</p>
             } else {
-                <div class="table-scroll" tabindex="0" role="region" aria-label="Planned changes">
-                    <table class="grid">
-                        <thead><tr>
-                            <th scope="col">{"Node"}</th>
-                            for title in ["Data share", "Receives", "Gives up"] {
-                                <th scope="col" class="number">{title}</th>
-                            }
-                        </tr></thead>
-                        <tbody>{for moving.into_iter().map(row)}</tbody>
-                    </table>
-                </div>
+                {grid("Planned changes", headings, moving.into_iter().map(row))}
             }
             if let Some(replicas) = replicas.filter(|replicas| owners < *replicas) {
                 <p class="callout warning">

@@ -3,6 +3,7 @@
 use yew::prelude::*;
 
 use super::columns::{Column, Row};
+use crate::dashboard::grid::grid;
 use crate::dashboard::health::fetch::Fetched;
 use crate::dashboard::health::report::Report;
 use crate::dashboard::route::Route;
@@ -56,12 +57,7 @@ pub fn NodeTable(props: &Props) -> Html {
                     <span class="muted" role="status">{format!("{} of {} nodes", rows.len(), report.nodes.len())}</span>
                 </div>
             }
-            <div class="table-scroll" tabindex="0" role="region" aria-label="Nodes">
-                <table class="grid">
-                    <thead><tr>{for Column::ALL.map(heading)}</tr></thead>
-                    <tbody>{for rows.iter().map(|found| row(report, found))}</tbody>
-                </table>
-            </div>
+            {grid("Nodes", Html::from_iter(Column::ALL.map(heading)), rows.iter().map(|found| row(report, found)))}
         </section>
     }
 }

@@ -37,7 +37,7 @@ pub fn overlap(model: &Model, read: &OperationView) -> Option<Explanation> {
 
 /// Lists the two requests, and when each node that served the read stored the write.
 fn steps(model: &Model, read: &OperationView, write: &OperationView) -> Vec<Step> {
-    let step = |at, text, event| Step { at, sign: Sign::Message(MessageKind::Client), text, event };
+    let step = |at, text| Step { at, sign: Sign::Message(MessageKind::Client), text, event: None };
     let began = match &write.value {
         Some(value) => format!("{} began to write {}.", write.client, format::short(value, 40)),
         None => format!("{} began to delete it.", write.client),
@@ -49,12 +49,9 @@ fn steps(model: &Model, read: &OperationView, write: &OperationView) -> Vec<Step
         }
         _ => "nothing yet".into(),
     };
-    let mut steps = vec![
-        step(write.started_at, began, write.event),
-        step(read.started_at, format!("{} began to read.", read.client), read.event),
-    ];
-    steps.extend(read.ended_at.map(|at| step(at, format!("{} got: {result}.", read.client), None)));
-    steps.extend(write.ended_at.map(|at| step(at, format!("{} got “ok”.", write.client), None)));
+    let mut steps = vec![Step::request(write, began), Step::request(read, format!("{} began to read.", read.client))];
+    steps.extend(read.ended_at.map(|at| step(at, format!("{} got: {result}.", read.client))));
+    steps.extend(write.ended_at.map(|at| step(at, format!("{} got “ok”.", write.client))));
     let root = write.event.and_then(|event| model.trace.log().number(event));
     let stored = root.map(|root| missed_write::events(model, root)).unwrap_or_default().into_iter().filter(|event| {
         matches!(event.kind, EventKind::Stored { .. }) && read.votes.iter().any(|vote| vote.node == event.node)

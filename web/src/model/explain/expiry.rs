@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use quorate_core::event::{MessageKind, OperationKind};
+use quorate_core::event::OperationKind;
 use quorate_core::id::NodeId;
 use quorate_core::time::Time;
 use quorate_core::view::{AbsenceView, ExpiryView, OperationView, OutcomeView};
@@ -95,25 +95,18 @@ fn last_write<'a>(model: &'a Model, read: &OperationView) -> Option<&'a Operatio
 
 /// Lists the write, its expiry by the coordinator's clock, and the read.
 fn steps(model: &Model, read: &OperationView) -> Vec<Step> {
-    let step = |of: &OperationView, text| Step {
-        at: of.started_at,
-        sign: Sign::Message(MessageKind::Client),
-        text,
-        event: of.event,
-    };
     let by = coordinator(read);
-    let write = last_write(model, read).map(|write| match &write.value {
-        Some(change) if write.is_change => {
-            step(write, format!("{} changed it: {}.", write.client, format::short(change, 40)))
-        }
-        Some(value) => step(write, format!("{} wrote {}.", write.client, format::short(value, 40))),
-        None => step(write, format!("{} deleted it.", write.client)),
-    });
+    let describe = |write: &OperationView| match &write.value {
+        Some(change) if write.is_change => format!("{} changed it: {}.", write.client, format::short(change, 40)),
+        Some(value) => format!("{} wrote {}.", write.client, format::short(value, 40)),
+        None => format!("{} deleted it.", write.client),
+    };
+    let write = last_write(model, read).map(|write| Step::request(write, describe(write)));
     let passed = read.deadline.zip(read.ended_at).and_then(|(deadline, responded)| {
         let ago = Duration::from_millis(deadline.clock_ms.checked_sub(deadline.deadline_ms)?);
         let at = Time(responded.0.saturating_sub(u64::try_from(ago.as_nanos()).unwrap_or(u64::MAX)));
         Some(Step { at, sign: Sign::Plain, text: format!("The value expired, by the clock of {by}."), event: None })
     });
-    let request = step(read, format!("{} read it, and {by} responded.", read.client));
+    let request = Step::request(read, format!("{} read it, and {by} responded.", read.client));
     write.into_iter().chain(passed).chain([request]).collect()
 }

@@ -2,6 +2,7 @@
 
 use quorate_core::event::{Event, EventId, MessageKind};
 use quorate_core::time::Time;
+use quorate_core::view::OperationView;
 
 /// The icon beside a step.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -40,6 +41,11 @@ pub struct Step {
 }
 
 impl Step {
+    /// Builds the step in which a client sends a request.
+    pub(super) const fn request(operation: &OperationView, text: String) -> Self {
+        Self { at: operation.started_at, sign: Sign::Message(MessageKind::Client), text, event: operation.event }
+    }
+
     pub(super) const fn of(event: &Event, sign: Sign, text: String) -> Self {
         Self { at: event.at, sign, text, event: Some(event.id) }
     }

@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use quorate_core::event::{Event, EventId, EventKind, OperationKind};
+use quorate_core::event::{Event, EventKind, OperationKind};
 use quorate_core::id::NodeId;
 use quorate_core::membership::ChangeKind;
 use quorate_core::time::Time;
@@ -52,14 +52,10 @@ pub fn explain_missing_hint(model: &Model, write: &OperationView, owner: &NodeId
         text: format!("{by} reached its quorum without {owner}, and still considered it alive."),
         event: None,
     }));
-    steps.extend(declared_dead.map(|(at, event)| Step {
-        at,
-        sign: Sign::Doubt,
-        text: format!("{by} declared {owner} dead: from now on fallbacks store hints for it."),
-        event: Some(event),
-    }));
+    let text = format!("{by} declared {owner} dead: from now on fallbacks store hints for it.");
+    steps.extend(declared_dead.map(|event| Step::of(event, Sign::Doubt, text)));
     let since = match declared_dead {
-        Some((at, _)) => format!("it declared {owner} dead {} later", format::duration(at.since(write.started_at))),
+        Some(event) => format!("it declared {owner} dead {} later", format::duration(event.at.since(write.started_at))),
         None => format!("it has not declared {owner} dead yet"),
     };
     let answer = format!(
@@ -70,10 +66,10 @@ pub fn explain_missing_hint(model: &Model, write: &OperationView, owner: &NodeId
 }
 
 /// Returns the first event from `since` onwards in which `by` declared `owner` dead.
-fn declared_dead(model: &Model, by: &NodeId, owner: &NodeId, since: Time) -> Option<(Time, EventId)> {
+fn declared_dead<'a>(model: &'a Model, by: &NodeId, owner: &NodeId, since: Time) -> Option<&'a Event> {
     let until = model.playback.now.min(since + DECLARED_DEAD_WITHIN);
     let mut later = model.trace.log().between(since, until).map(|(_, event)| event);
-    later.find(|event| member_change(event, by, owner) == Some(ChangeKind::Died)).map(|event| (event.at, event.id))
+    later.find(|event| member_change(event, by, owner) == Some(ChangeKind::Died))
 }
 
 /// Returns whether `by` considered `owner` dead at a time.

@@ -4,11 +4,11 @@ use std::time::Duration;
 
 use quorate_core::id::NodeId;
 use quorate_core::sim::player::{Command, Player, Speed};
-use quorate_core::sim::{Action, ClientOperation, CrashEffect, Setting};
+use quorate_core::sim::{Action, Setting};
 use quorate_core::view::OperationView;
 
 use super::*;
-use crate::fixture::key;
+use crate::fixture::{crash, get, key, put};
 use crate::model::Selection;
 
 /// A simulated cluster and the UI model that watches it.
@@ -47,9 +47,7 @@ impl Run {
         self.model.watched_key().expect("it is watched").primaries.clone()
     }
 
-    fn send_request(&mut self, client: &str, node: &NodeId, operation: ClientOperation) {
-        let action =
-            Action::Client { client: client.into(), node: node.clone(), operation, options: Default::default() };
+    fn act(&mut self, action: Action) {
         self.player.command(Command::Act(action));
         self.see(0);
     }
@@ -62,18 +60,14 @@ impl Run {
     }
 }
 
-fn put(value: &str) -> ClientOperation {
-    ClientOperation::Put { key: key("cart"), value: value.into(), informed: false }
-}
-
 #[test]
 fn a_read_that_overlaps_a_write_may_show_either_value_and_is_explained() {
     let mut run = Run::new(&Setting::default().with_optimistic_writes());
     let owners = run.owners();
-    run.send_request("alice", &owners[0], put("milk"));
+    run.act(put("alice", owners[0].as_str(), "cart", "milk"));
     run.ended("alice");
-    run.send_request("alice", &owners[0], put("eggs"));
-    run.send_request("bob", &owners[1], ClientOperation::Get { key: key("cart") });
+    run.act(put("alice", owners[0].as_str(), "cart", "eggs"));
+    run.act(get("bob", owners[1].as_str(), "cart"));
     let (write, read) = (run.ended("alice"), run.ended("bob"));
     assert!(read.started_at < write.ended_at.expect("it has completed"), "they overlap");
     let accounts = operation(&run.model, &read);
@@ -88,7 +82,7 @@ fn a_read_that_overlaps_a_write_may_show_either_value_and_is_explained() {
     );
     assert!(account.steps.is_sorted_by_key(|step| step.at), "{:?}", account.steps);
 
-    run.send_request("bob", &owners[1], ClientOperation::Get { key: key("cart") });
+    run.act(get("bob", owners[1].as_str(), "cart"));
     let later = run.ended("bob");
     assert_eq!(operation(&run.model, &later), [], "no write was in flight");
 }
@@ -98,8 +92,8 @@ fn no_hint_is_kept_for_an_owner_that_is_not_yet_declared_dead() {
     let mut run = Run::new(&Setting::default().with_optimistic_writes());
     let owners = run.owners();
     let (by, down) = (&owners[0], &owners[2]);
-    run.player.command(Command::Act(Action::Crash { node: down.clone(), disk: CrashEffect::Kept }));
-    run.send_request("alice", by, put("milk"));
+    run.act(crash(down.as_str()));
+    run.act(put("alice", by.as_str(), "cart", "milk"));
     let early = run.ended("alice");
     let why =
         |model: &Model, write: &OperationView| explain_missing_hint(model, write, down).map(|account| account.answer);
@@ -113,7 +107,7 @@ fn no_hint_is_kept_for_an_owner_that_is_not_yet_declared_dead() {
     );
 
     run.until("it is declared dead", |model| why(model, &early).is_some_and(|answer| answer.contains("it declared")));
-    run.send_request("alice", by, put("eggs"));
+    run.act(put("alice", by.as_str(), "cart", "eggs"));
     let late = run.ended("alice");
     run.until("a hint is kept", |model| model.view.nodes.iter().any(|node| node.hints.contains_key(down)));
     assert_eq!(why(&run.model, &late), None, "a hint is kept");

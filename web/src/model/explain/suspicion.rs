@@ -34,31 +34,29 @@ pub(super) fn of_change(model: &Model, event: &Event, change: &Change) -> Option
     let (event, change) = first.unwrap_or((event, change));
     let (by, node) = (&change.by, &change.node);
     let mut steps = probes(model, event, change);
-    let (waited, word) = match &change.why {
-        ChangeCause::ProbeTimeout { helpers: 0, .. } => (format!("{node} did not ack a probe from {by}"), "suspects"),
+    let waited = match &change.why {
+        ChangeCause::ProbeTimeout { helpers: 0, .. } => format!("{node} did not ack a probe from {by}"),
         ChangeCause::ProbeTimeout { helpers, .. } => {
-            let indirect = format::count(*helpers, "indirect probe");
-            (format!("{node} did not ack a probe from {by} or {indirect}"), "suspects")
+            format!("{node} did not ack a probe from {by} or {}", format::count(*helpers, "indirect probe"))
         }
         ChangeCause::SuspicionTimeout { waited, .. } => {
-            (format!("{node} did not respond for {}", format::duration(*waited)), "declares dead")
+            format!("{node} did not respond for {}", format::duration(*waited))
         }
         _ => return None,
     };
     let reason = direct_probes(model, event, change).last().and_then(|probe| no_response::of_message(model, probe));
     // Durations count back from the verdict, as the time waited does.
     let fault = reason.map(|silence| format!(": {}", silence.reason.because(event.at))).unwrap_or_default();
-    let verdict =
-        if word == "suspects" { format!("{by} suspects {node}.") } else { format!("{by} declares {node} dead.") };
+    let (verdict, state) = match change.why {
+        ChangeCause::ProbeTimeout { .. } => (format!("{by} suspects {node}."), "suspected"),
+        _ => {
+            (format!("{by} declares {node} dead."), model.failure(node).map_or("declared dead", |state| state.label()))
+        }
+    };
     steps.push(Step::of(event, Sign::Doubt, verdict));
     steps.sort_by_key(|step| step.at);
     steps.dedup_by(|after, before| after.text == before.text);
-    let question = match model.failure(node) {
-        _ if word == "suspects" => format!("Why is {node} suspected?"),
-        Some(state) => format!("Why is {node} {}?", state.label()),
-        None => format!("Why is {node} declared dead?"),
-    };
-    Some(Explanation { question, answer: format!("{waited}{fault}."), steps })
+    Some(Explanation { question: format!("Why is {node} {state}?"), answer: format!("{waited}{fault}."), steps })
 }
 
 /// Returns the membership change of an event if it is a suspicion or a declaration of death.

@@ -22,20 +22,15 @@ pub fn stale(model: &Model, read: &OperationView) -> Option<Explanation> {
     let outdated: Vec<_> = voters.iter().filter(|voter| !stored.contains(voter)).cloned().collect();
     let value = write.value.as_deref().unwrap_or_default();
     let text = format!("{} wrote {value}; {} stored it.", write.client, format::list(&stored));
-    let mut steps =
-        vec![Step { at: write.started_at, sign: Sign::Message(MessageKind::Client), text, event: write.event }];
+    let mut steps = vec![Step::request(write, text)];
     let mut reasons = Vec::new();
     for voter in &outdated {
         let Some(silence) = no_response::of_request(model, root, voter) else { continue };
         reasons.push(format!("{voter} had missed the write because {}", silence.reason.because(silence.at)));
         steps.extend(missed_write::steps(&silence));
     }
-    steps.push(Step {
-        at: read.started_at,
-        sign: Sign::Message(MessageKind::Read),
-        text: format!("{} read it, and {} responded.", read.client, format::list(&voters)),
-        event: read.event,
-    });
+    let text = format!("{} read it, and {} responded.", read.client, format::list(&voters));
+    steps.push(Step { sign: Sign::Message(MessageKind::Read), ..Step::request(read, text) });
     let who = format!("{} responded without the latest value", format::list(&outdated));
     let answer = if reasons.is_empty() { who } else { format!("{who}: {}", reasons.join("; ")) };
     Some(Explanation::new(format!("Why did {} get a stale value?", read.client), answer + ".", steps))

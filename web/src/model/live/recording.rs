@@ -1,7 +1,6 @@
 //! Plays a recording of a real cluster like a simulated run: at any speed, forwards and backwards. It shows only what
 //! the nodes reported while recording. Pure; reads no clock.
 
-use std::fmt;
 use std::time::Duration;
 
 use quorate_core::event::Event;
@@ -17,14 +16,9 @@ use super::cluster::Cluster;
 const ELAPSED_MAX: Duration = Duration::from_millis(100);
 
 /// The reason why a file is not a valid recording.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("{0}")]
 pub struct TapeError(String);
-
-impl fmt::Display for TapeError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.0)
-    }
-}
 
 /// Returns true if a text looks like a recording: its first line is a hello message.
 #[must_use]
@@ -134,20 +128,7 @@ impl Tape {
             Command::Seek(moment) => self.seek(moment),
             Command::Watch(key) => self.key = key,
             Command::WatchTrees(trees) => self.trees = trees,
-            Command::New(_)
-            | Command::Act(_)
-            | Command::Branch(_)
-            | Command::Beside(_)
-            | Command::Open(..)
-            | Command::Seed(..)
-            | Command::Before
-            | Command::Change(_)
-            | Command::Workload(_)
-            | Command::Nemesis(_)
-            | Command::Share
-            | Command::Learn { .. }
-            | Command::Script(_)
-            | Command::Cue { .. } => {}
+            _ => {}
         }
         self.has_changed = true;
     }

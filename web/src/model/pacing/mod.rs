@@ -11,4 +11,4 @@ mod undo;
 
 pub use animation::Animation;
 pub use pacer::Pacer;
-pub use protocol::{Pacing, Request, Response};
+pub use protocol::{Request, Response};

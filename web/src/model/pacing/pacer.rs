@@ -11,9 +11,9 @@ use quorate_core::view::MessageView;
 use super::animation::SLOW_MOTION;
 use super::lookahead::{Lookahead, NEAR, is_calm};
 use super::narrator::{Narrator, Notable};
-use super::protocol::{Pacing, Request, Response};
+use super::protocol::{Request, Response};
 use super::undo::{History, Press};
-use crate::model::{StageView, traffic};
+use crate::model::{Pacing, StageView, traffic};
 
 const SECOND: Duration = Duration::from_secs(1);
 /// The most screen time that one turn catches up on, so that a hidden tab resumes where it was.

@@ -1,13 +1,10 @@
 //! The messages between the UI and the simulator's Worker.
 
-use std::time::Duration;
-
 use quorate_core::sim::Action;
 use quorate_core::sim::player::{Command, Update};
-use quorate_core::time::Time;
 use serde::{Deserialize, Serialize};
 
-use crate::model::StageView;
+use crate::model::{Pacing, StageView};
 
 /// A request to the simulator.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -50,21 +47,4 @@ pub struct Response {
     pub update: Update,
     /// The pacing at that time.
     pub pacing: Pacing,
-}
-
-/// The state of automatic speed, narration and undo.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Pacing {
-    /// True at automatic speed.
-    pub is_auto: bool,
-    /// True if there is a press to undo.
-    pub can_undo: bool,
-    /// True if no further consequence is expected.
-    pub is_resting: bool,
-    /// The latest action or consequence; `None` at manual speeds and after a seek.
-    pub sentence: Option<String>,
-    /// The simulated time since the previous sentence, if it was skipped.
-    pub skipped: Option<Duration>,
-    /// The simulated time per second and the time not to pass, if these override the playback speed.
-    pub(crate) rate: Option<(Duration, Time)>,
 }

@@ -6,11 +6,11 @@ use quorate_core::membership::State;
 use quorate_core::sim::lesson::Lesson;
 use quorate_core::sim::player::{Command, Speed};
 use quorate_core::sim::script::{Instruction, Script};
-use quorate_core::sim::{Action, ClientOperation, CrashEffect, MessageFault, Setting, Workload};
+use quorate_core::sim::{Action, ClientOperation, MessageFault, Setting, Workload};
 use quorate_core::view::RaftRole;
 
 use super::{Animation, Pacer, Request};
-use crate::fixture::{key, node};
+use crate::fixture::{crash, key, node};
 use crate::model::{Model, StageView, member};
 
 const TURN: Duration = Duration::from_millis(100);
@@ -78,22 +78,14 @@ fn is_true(sentence: &str, model: &Model) -> bool {
     }
 }
 
-fn crash(name: &str) -> Action {
-    Action::Crash { node: node(name), disk: CrashEffect::Kept }
-}
-
 fn isolate(name: &str) -> Action {
     Action::Partition { groups: vec![vec![node(name)]] }
 }
 
 fn request(value: Option<&str>, ttl_s: Option<u64>) -> Action {
     let put = value.map(|value| ClientOperation::Put { key: key("cart"), value: value.into(), informed: false });
-    Model::default().request(
-        "alice".into(),
-        node("A"),
-        put.unwrap_or_else(|| ClientOperation::Get { key: key("cart") }),
-        ttl_s,
-    )
+    let operation = put.unwrap_or_else(|| ClientOperation::Get { key: key("cart") });
+    Model::default().request("alice".into(), node("A"), operation, ttl_s)
 }
 
 #[test]

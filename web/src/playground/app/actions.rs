@@ -247,22 +247,15 @@ impl App {
     }
 
     fn toggle_beside(&mut self) {
-        let (is_alone, next) = {
-            let model = self.model.borrow();
-            let others = model.record.branches.iter().rev().map(|branch| branch.id);
-            let mut others = others.filter(|id| *id != model.record.branch).peekable();
-            let is_alone = others.peek().is_none();
-            // Cycle to the next branch, and to none after the last.
-            let next = match &model.beside {
-                Some(beside) => others.skip_while(|id| *id != beside.branch).nth(1),
-                None => others.next(),
-            };
-            (is_alone, next)
-        };
-        if is_alone {
+        let model = self.model.borrow();
+        let others = model.record.branches.iter().rev().map(|branch| branch.id).filter(|id| *id != model.record.branch);
+        // Branches are numbered in ascending order. Cycle to the next older one, and to none after the last.
+        let next = others.clone().find(|id| model.beside.as_ref().is_none_or(|beside| *id < beside.branch));
+        if others.count() == 0 {
             self.remark =
                 Some("There is only one branch. Go back in time and do something else to start another.".into());
         }
+        drop(model);
         self.send(Command::Beside(next));
     }
 

@@ -78,8 +78,7 @@ impl App {
         if let Some(Err(cause)) =
             crate::views::catalog::drawing(handout.view).map(|drawing| drawing.check_layers(layers))
         {
-            (self.remark, self.opening) = (Some(format!("This lesson cannot be played: {cause}.")), None);
-            return;
+            return self.abort_opening(format!("This lesson cannot be played: {cause}."));
         }
         invitation.id.clone_from(&handout.id);
         self.dialog = None;

@@ -70,6 +70,7 @@ pub struct Props {
 }
 
 /// The playground's root component.
+#[derive(Default)]
 pub struct App {
     model: Rc<RefCell<Model>>,
     revision: u64,
@@ -114,7 +115,7 @@ pub struct App {
     narrated_view: Option<StageView>,
     theme: u32,
     reduced_motion: bool,
-    _listeners: [EventListener; 5],
+    _listeners: Vec<EventListener>,
 }
 
 impl Component for App {
@@ -134,35 +135,12 @@ impl Component for App {
             }
         });
         let mut app = Self {
-            model: Rc::default(),
-            revision: 0,
-            drawn_at_ms: 0.0,
-            refresh: None,
-            simulator: None,
-            files: None,
-            failure: None,
-            pending_actions: Vec::new(),
-            remark: None,
-            selected_client: (0, ""),
-            announcement: (String::new(), 0.0),
-            dialog: None,
-            openings: 0,
-            recent_key: None,
-            course: None,
-            pending_lesson: lessons::PendingLesson::default(),
             progress: Progress::kept(),
-            opening: None,
-            export: None,
-            pending_speed: None,
-            pending_marks: None,
-            address: AttrValue::default(),
             embedded: is_embedded(),
             panes: Panes::load_or("quorate.panes", |_| false),
-            trees: (0, None),
-            narrated_view: None,
-            theme: 0,
             reduced_motion: media_matches("(prefers-reduced-motion: reduce)"),
-            _listeners: [keys, on_mouse_press(), on_mouse_choice(), addresses, parent],
+            _listeners: vec![keys, on_mouse_press(), on_mouse_choice(), addresses, parent],
+            ..Self::default()
         };
         app.panes.set_aside(app.embedded);
         app.simulate(context);
@@ -185,9 +163,7 @@ impl Component for App {
                 self.model.borrow_mut().pacing = pacing;
                 return self.handle_update(context, update);
             }
-            Msg::Files(Some(FileResponse::Seen(update))) => {
-                return self.handle_update(context, update);
-            }
+            Msg::Files(Some(FileResponse::Seen(update))) => return self.handle_update(context, update),
             Msg::Heard(None) => {
                 self.failure = Some(recovery::sentence(&self.model.borrow()));
                 self.simulator = None;

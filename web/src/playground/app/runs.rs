@@ -37,10 +37,12 @@ impl App {
         let link = context.link().clone();
         match Link::open(worker::FILES, move |response| link.send_message(Msg::Files(response))) {
             Ok(files) => self.files.insert(files).say(request),
-            Err(reason) => {
-                (self.remark, self.opening) = (Some(format!("Files cannot be read here: {reason}.")), None);
-            }
+            Err(reason) => self.abort_opening(format!("Files cannot be read here: {reason}.")),
         }
+    }
+
+    pub(super) fn abort_opening(&mut self, reason: String) {
+        (self.remark, self.opening) = (Some(reason), None);
     }
 
     pub(super) fn handle_file_response(&mut self, response: Option<FileResponse>) {
@@ -52,11 +54,8 @@ impl App {
             Some(FileResponse::Text(text)) => {
                 save(&format!("quorate-run-{}.json", self.model.borrow().setting.seed), &text);
             }
-            Some(FileResponse::Refused(reason)) => (self.remark, self.opening) = (Some(reason), None),
-            None => {
-                let reason = "The worker that reads and writes files has crashed.";
-                (self.remark, self.opening) = (Some(reason.into()), None);
-            }
+            Some(FileResponse::Refused(reason)) => self.abort_opening(reason),
+            None => self.abort_opening("The worker that reads and writes files has crashed.".into()),
         }
         self.files = None;
     }

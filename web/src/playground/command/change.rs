@@ -73,19 +73,7 @@ fn edit(word: &str, argument: &str) -> Option<Edit> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::fixture::node;
-
-    /// Returns the node, the key, the change and the TTL.
-    fn typed(line: &str) -> Result<String, String> {
-        let nodes = ["A", "B"].map(node);
-        let context = Context { client: "alice", node: &node("A"), nodes: &nodes };
-        match &super::super::parse(line, &context).map_err(|error| error.0)?[..] {
-            [Action::Client { node, operation: ClientOperation::Change { key, change }, options, .. }] => {
-                Ok(format!("{node} {key}: {change} {:?}", options.ttl_s))
-            }
-            other => panic!("{line}: {other:?}"),
-        }
-    }
+    use crate::playground::command::tests::typed;
 
     #[test]
     fn changes_parse() {
@@ -99,25 +87,13 @@ mod tests {
             ("expire cart 10 @B", "B cart: set the TTL Some(10)"),
             ("persist cart", "A cart: remove the TTL None"),
         ] {
-            assert_eq!(typed(line).as_deref(), Ok(meant), "{line}");
-        }
-    }
-
-    #[test]
-    fn an_error_shows_the_correct_form() {
-        for (line, part) in [
-            ("incr", "incr visits 5"),
-            ("incr n 1.5", "whole number"),
-            ("decr n -9223372036854775808", "whole number"),
-            ("insert cart", "insert cart milk, eggs"),
-            ("remove cart milk,", "separated by commas"),
-            ("field user name", "a name and a value"),
-            ("expire cart", "expire cart 10"),
-            ("expire cart 0", "whole seconds"),
-            ("expire cart 5 ttl=6", "expire cart 10"),
-            ("persist cart ttl=6", "nothing else"),
-        ] {
-            assert!(typed(line).is_err_and(|error| error.contains(part)), "{line}");
+            let actions = typed(line).expect(line);
+            let [Action::Client { node, operation: ClientOperation::Change { key, change }, options, .. }] =
+                &actions[..]
+            else {
+                panic!("{line}: {actions:?}")
+            };
+            assert_eq!(format!("{node} {key}: {change} {:?}", options.ttl_s), meant, "{line}");
         }
     }
 }

@@ -8,9 +8,10 @@ mod syntax;
 use std::collections::BTreeSet;
 
 use quorate_core::id::{Key, NodeId};
-use quorate_core::sim::{Action, ClientOperation, CrashEffect, RequestOptions};
+use quorate_core::sim::{Action, ClientOperation, RequestOptions};
 
 use crate::model::clients::CLIENTS;
+use crate::model::fault_tools::Tool;
 use crate::model::faults;
 pub use syntax::{CommandError, Context};
 use syntax::{fail, first_word, known, last_ttl, split_node};
@@ -54,9 +55,12 @@ pub fn parse(line: &str, context: &Context<'_>) -> Result<Vec<Action>, CommandEr
         "put" | "set" | "get" | "del" | "delete" => Ok(vec![request(client, &word.to_lowercase(), rest, context)?]),
         "strong" => Ok(vec![strong::request(client, rest, context)?]),
         "both" => both(client, rest, context),
-        "crash" => crash(rest, context),
-        "stop" => each(rest, context, "stop B", |node| Action::Stop { node }),
-        "restart" => each(rest, context, "restart B", |node| Action::Restart { node }),
+        "crash" => match rest.strip_suffix("lose-disk") {
+            Some(rest) => each(rest, context, "crash B", Tool::LoseDisk),
+            None => each(rest, context, "crash B", Tool::Crash),
+        },
+        "stop" => each(rest, context, "stop B", Tool::Stop),
+        "restart" => each(rest, context, "restart B", Tool::Restart),
         "cut" => cut(rest, context),
         "split" => split(rest, context).map(|groups| vec![Action::Partition { groups }]),
         "heal" if rest.is_empty() => Ok(vec![Action::Heal]),
@@ -134,25 +138,9 @@ fn names(rest: &str, context: &Context<'_>) -> Result<Vec<NodeId>, CommandError>
     rest.split(separators).filter(|name| !name.is_empty()).map(|name| known(name, context)).collect()
 }
 
-fn each(
-    rest: &str,
-    context: &Context<'_>,
-    example: &str,
-    action: impl Fn(NodeId) -> Action,
-) -> Result<Vec<Action>, CommandError> {
-    let nodes = names(rest, context)?;
-    if nodes.is_empty() {
-        return fail(format!("which node? For example: {example}"));
-    }
-    Ok(nodes.into_iter().map(action).collect())
-}
-
-fn crash(rest: &str, context: &Context<'_>) -> Result<Vec<Action>, CommandError> {
-    let (rest, disk) = match rest.strip_suffix("lose-disk") {
-        Some(before) => (before, CrashEffect::Lost),
-        None => (rest, CrashEffect::Kept),
-    };
-    each(rest, context, "crash B", |node| Action::Crash { node, disk })
+fn each(rest: &str, context: &Context<'_>, example: &str, tool: Tool) -> Result<Vec<Action>, CommandError> {
+    let actions = tool.actions(&names(rest, context)?, context.nodes.len(), |_| false);
+    actions.or_else(|_| fail(format!("which node? For example: {example}")))
 }
 
 /// Parses two nodes, and whether an arrow between them limits the command to one direction.
@@ -188,18 +176,14 @@ fn split(rest: &str, context: &Context<'_>) -> Result<Vec<Vec<NodeId>>, CommandE
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::fixture::{key, node};
+    use crate::fixture::{node, put};
     use proptest::prelude::*;
+    use quorate_core::sim::CrashEffect;
 
-    fn typed(line: &str) -> Result<Vec<Action>, String> {
+    pub(super) fn typed(line: &str) -> Result<Vec<Action>, String> {
         let nodes = ["A", "B", "C", "D", "E"].map(node);
         let context = Context { client: "alice", node: &node("A"), nodes: &nodes };
         parse(line, &context).map_err(|error| error.0)
-    }
-
-    fn put(client: &str, at: &str, name: &str, value: &str) -> Vec<Action> {
-        let operation = ClientOperation::Put { key: key(name), value: value.into(), informed: false };
-        vec![Action::Client { client: client.into(), node: node(at), operation, options: RequestOptions::default() }]
     }
 
     #[test]
@@ -212,7 +196,7 @@ mod tests {
             ("put user:7 a@b", put("alice", "A", "user:7", "a@b")),
             ("set cart x: y", put("alice", "A", "cart", "x: y")),
         ] {
-            assert_eq!(typed(line), Ok(meant), "{line}");
+            assert_eq!(typed(line), Ok(vec![meant]), "{line}");
         }
     }
 
@@ -227,11 +211,11 @@ mod tests {
     #[test]
     fn a_put_accepts_a_ttl() {
         let expiring = |at: &str, value: &str| {
-            let mut actions = put("alice", at, "cart", value);
-            if let Some(Action::Client { options, .. }) = actions.first_mut() {
+            let mut action = put("alice", at, "cart", value);
+            if let Action::Client { options, .. } = &mut action {
                 options.ttl_s = Some(10);
             }
-            actions
+            action
         };
         for (line, meant) in [
             ("put cart milk ttl=10", expiring("A", "milk")),
@@ -239,7 +223,7 @@ mod tests {
             ("put cart milk @B ttl=10", expiring("B", "milk")),
             ("put cart ttl=10 or more", put("alice", "A", "cart", "ttl=10 or more")),
         ] {
-            assert_eq!(typed(line), Ok(meant), "{line}");
+            assert_eq!(typed(line), Ok(vec![meant]), "{line}");
         }
     }
 
@@ -290,6 +274,25 @@ mod tests {
             ("split A | A", "only be on one side"),
             ("split A B C D E", "leave at least one node out"),
             ("add F", "type add without a name"),
+            ("strong", "strong put lock alice"),
+            ("strong crash B", "There are strong put, strong get and strong del"),
+            ("strong put", "strong put what?"),
+            ("strong put lock", "strong put lock what?"),
+            ("strong put lock if-unchanged", "strong put lock what?"),
+            ("strong get", "strong get which key?"),
+            ("strong get lock bob", "takes one key"),
+            ("strong put lock alice @Z", "the nodes are A to E"),
+            ("strong put lock alice ttl=0", "whole seconds"),
+            ("incr", "incr visits 5"),
+            ("incr n 1.5", "whole number"),
+            ("decr n -9223372036854775808", "whole number"),
+            ("insert cart", "insert cart milk, eggs"),
+            ("remove cart milk,", "separated by commas"),
+            ("field user name", "a name and a value"),
+            ("expire cart", "expire cart 10"),
+            ("expire cart 0", "whole seconds"),
+            ("expire cart 5 ttl=6", "expire cart 10"),
+            ("persist cart ttl=6", "nothing else"),
         ] {
             let error = typed(line).expect_err(line);
             assert!(error.contains(part), "{line}: {error}");

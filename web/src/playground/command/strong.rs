@@ -81,13 +81,7 @@ pub fn operation(word: &str, rest: &str, options: Options) -> Result<StrongOpera
 mod tests {
     use super::*;
     use crate::fixture::node;
-
-    fn typed(line: &str) -> Result<Action, String> {
-        let nodes = ["A", "B", "C"].map(node);
-        let context = Context { client: "alice", node: &node("A"), nodes: &nodes };
-        let actions = super::super::parse(line, &context).map_err(|error| error.0)?;
-        Ok(actions.into_iter().next().expect("one request"))
-    }
+    use crate::playground::command::tests::typed;
 
     fn put(value: &str, informed: bool, ttl_ms: Option<u64>) -> StrongOperation {
         StrongOperation::Put { key: "lock".into(), value: value.into(), informed, ttl_ms }
@@ -105,25 +99,7 @@ mod tests {
             ("strong del lock", "A", StrongOperation::Delete { key: "lock".into() }),
         ] {
             let request = Action::Strong { client: "alice".into(), node: node(at), operation, retry: vec![] };
-            assert_eq!(typed(line), Ok(request), "{line}");
-        }
-    }
-
-    #[test]
-    fn errors_suggest_a_valid_command() {
-        for (line, part) in [
-            ("strong", "strong put lock alice"),
-            ("strong crash B", "There are strong put, strong get and strong del"),
-            ("strong put", "strong put what?"),
-            ("strong put lock", "strong put lock what?"),
-            ("strong put lock if-unchanged", "strong put lock what?"),
-            ("strong get", "strong get which key?"),
-            ("strong get lock bob", "takes one key"),
-            ("strong put lock alice @Z", "the nodes are A to C"),
-            ("strong put lock alice ttl=0", "whole seconds"),
-        ] {
-            let error = typed(line).expect_err(line);
-            assert!(error.contains(part), "{line}: {error}");
+            assert_eq!(typed(line), Ok(vec![request]), "{line}");
         }
     }
 }

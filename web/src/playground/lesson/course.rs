@@ -252,7 +252,6 @@ mod tests {
     struct Visit {
         pacer: Pacer,
         course: Course,
-        frame: Option<Box<Frame>>,
         shown: Duration,
         /// The number of turns that ended with a vote, or a request for one, in flight.
         election_turns: u32,
@@ -266,8 +265,7 @@ mod tests {
             pacer.turn(TURN, || false);
             let playback = pacer.player().playback();
             let course = Course::new(handout, LessonLink::to(id), (playback.run, playback.jumps));
-            let mut visit =
-                Self { pacer, course, frame: None, shown: Duration::ZERO, election_turns: 0, model: Model::default() };
+            let mut visit = Self { pacer, course, shown: Duration::ZERO, election_turns: 0, model: Model::default() };
             visit.pass_on(&visit.course.handout.opening.clone());
             visit
         }
@@ -291,11 +289,7 @@ mod tests {
             let is_vote = |arrow: &Arrow| matches!(arrow.kind, MessageKind::RequestVote | MessageKind::Vote);
             self.election_turns += u32::from(self.model.trace.arrows_between(now, now).any(is_vote));
             match update {
-                Some(Update::Frame(frame)) => {
-                    let effect = self.course.handle_frame(&frame);
-                    self.frame = Some(frame);
-                    effect
-                }
+                Some(Update::Frame(frame)) => self.course.handle_frame(&frame),
                 _ => FrameEffect::None,
             }
         }
@@ -324,12 +318,15 @@ mod tests {
     }
 
     #[test]
-    fn every_stored_solution_plays_in_a_watchable_time() {
+    fn every_stored_solution_plays_in_a_watchable_time_with_elections_in_slow_motion() {
         for entry in catalog::all() {
             let mut visit = Visit::begin(entry.id);
             assert!(visit.course.reached().is_none(), "{} must not start out solved", entry.id);
             visit.show();
             assert!(visit.course.cost().ends_with("shown by the lesson"));
+            let (id, election) = (entry.id, TURN * visit.election_turns);
+            let is_raft = visit.course.handout.is_strong;
+            assert!(!is_raft || election >= Duration::from_secs(1), "{id}: votes are in flight for {election:?}");
         }
     }
 
@@ -338,7 +335,7 @@ mod tests {
         let times = (0..).map(|index| lesson.begin + Duration::from_millis(index * gap_ms));
         let deeds = times.zip(&lesson.solution).map(|(at, timed)| Step { at, action: timed.action.clone() }).collect();
         let mut visit = Visit::begin(&lesson.id);
-        visit.send(Command::Learn { lesson: Box::new(lesson.clone()), deeds, moment: lesson.begin + SHOWN_MAX });
+        visit.send(Command::Learn { lesson: Box::new(lesson.clone()), deeds, moment: lesson.begin + SHOWN_MAX / 4 });
         visit.settle();
         visit.course.view.expect("the lesson is shown")
     }
@@ -347,25 +344,15 @@ mod tests {
     fn acting_while_messages_are_in_flight_solves_a_lesson_or_gets_feedback() {
         let lessons = catalog::all().map(|entry| loader::find(entry.id).expect("it is built in"));
         for lesson in lessons.filter(|lesson| !lesson.solution.is_empty()) {
-            for gap_ms in [3, 15, 35] {
+            for gap_ms in [15, 35] {
                 let (id, view) = (lesson.id.as_str(), rush(&lesson, gap_ms));
                 let is_right = match id {
                     "a-note-at-the-neighbours" => view.reached.is_some(),
                     "who-may-lead" => view.near.as_ref().is_some_and(|near| near.contains("Now E can win")),
                     _ => view.reached.is_some() || view.near.is_some(),
                 };
-                println!("{is_right} {id}, {gap_ms} ms apart: {view:?}");
+                assert!(is_right, "{id}, {gap_ms} ms apart: {view:?}");
             }
-        }
-    }
-
-    #[test]
-    fn elections_are_played_in_slow_motion() {
-        for id in ["who-may-lead", "the-leader-who-was-not-told"] {
-            let mut visit = Visit::begin(id);
-            visit.show();
-            let election = visit.election_turns;
-            assert!(TURN * election >= Duration::from_secs(1), "{id}: votes are in flight for {election} turns");
         }
     }
 
@@ -379,7 +366,7 @@ mod tests {
         visit.pass_on(&next.opening);
         visit.send(Command::Before);
         visit.settle();
-        assert_eq!(visit.frame.and_then(|frame| frame.lesson), None, "the run before both lessons");
+        assert_eq!(visit.course.view, None, "the run before both lessons");
     }
 
     #[test]
@@ -398,7 +385,7 @@ mod tests {
     fn a_bet_replays_the_actions_of_the_learner() {
         let mut visit = Visit::begin("old-news");
         visit.show();
-        let home = visit.frame.as_ref().and_then(|frame| frame.record.as_ref()).map_or(1, |record| record.branch);
+        let home = visit.model.record.branch;
         let until = visit.pacer.player().playback().now + Duration::from_secs(12);
         visit.course.choice = Some(1);
         visit.course.await_replay(1, home, until);

@@ -123,12 +123,12 @@ impl Story {
             EventKind::JoinedCluster { through, .. } => (format!("{node} joined through {through}"), Tone::Good),
             EventKind::JoinRefused { other, reason } => (format!("{node} and {other}: {reason}"), Tone::Bad),
             EventKind::MemberChanged { change } => return self.member(node, event.at, change),
-            EventKind::LayoutChanged { .. }
-            | EventKind::TwoLayouts { .. }
-            | EventKind::Leaving
-            | EventKind::Left
-            | EventKind::SlicePassed { .. }
-            | EventKind::LeftoverDropped { .. } => return self.ownership(node, event.at, &event.kind),
+            EventKind::LayoutChanged { version, owners } => return self.layout(event.at, *version, *owners),
+            EventKind::TwoLayouts { other, version } => {
+                (format!("{node} and {other} disagree on layout {version}: both were forced"), Tone::Bad)
+            }
+            EventKind::Leaving => (format!("{node} is leaving and handing over its data"), Tone::Plain),
+            EventKind::Left => (format!("{node} has left the cluster"), Tone::Plain),
             EventKind::Replied { operation, key, error: None } => done(node, *operation, key),
             EventKind::Replied { operation, key, error: Some(code) } if code == "not_found" => {
                 (format!("{node} responded to the {} of {key}: not found", format::verb(*operation)), Tone::Plain)
@@ -167,45 +167,21 @@ impl Story {
             EventKind::Paused { paused: false } => (format!("{node} resumed"), Tone::Good),
             EventKind::ClockSet { offset_ms } => (format!("{node}’s clock is off by {offset_ms} ms"), Tone::Bad),
             EventKind::DiskFault { what } => (format!("{node}’s disk: {what}"), Tone::Bad),
-            EventKind::Led { .. } | EventKind::LedNoMore { .. } | EventKind::Seated { .. } => return group(node, &event.kind),
             EventKind::ChangeSpared { reason } => (format!("{node} keeps what it owns: {reason}"), Tone::Bad),
-            EventKind::Minted { .. }
-            | EventKind::Proposed { .. }
-            | EventKind::Compared { .. }
-            | EventKind::FloorRaised { .. }
-            | EventKind::Synced { .. }
-            | EventKind::Sent { .. }
-            | EventKind::Delivered { .. }
-            | EventKind::Lost { .. }
-            | EventKind::Requested { .. }
-            | EventKind::VoteCounted { .. }
-            | EventKind::QuorumMet { .. }
-            | EventKind::Stored { .. }
-            // Nodes that do not know each other yet reject each other's first messages. The join is reported instead.
-            | EventKind::Rejected { .. } => return None,
+            // All but the Raft events are routine. Nodes that do not know each other yet reject each other's first
+            // messages, and the join is reported instead.
+            kind => return group(node, kind),
         })
     }
 
     /// Describes ownership changes. The moves of individual slices are too numerous to report.
-    fn ownership(&mut self, node: &NodeId, at: Time, kind: &EventKind) -> Option<(String, Tone)> {
-        match kind {
-            EventKind::LayoutChanged { version, owners } => {
-                let (newest, owners_before) =
-                    self.layouts.last().map_or((0, 0), |(_, newest, owners)| (*newest, *owners));
-                if *version <= newest {
-                    return None;
-                }
-                self.layouts.push((at, *version, *owners));
-                let text = format!("the ring has {}", format::count(*owners, "owner"));
-                (*owners != owners_before).then_some((text, Tone::Plain))
-            }
-            EventKind::TwoLayouts { other, version } => {
-                Some((format!("{node} and {other} disagree on layout {version}: both were forced"), Tone::Bad))
-            }
-            EventKind::Leaving => Some((format!("{node} is leaving and handing over its data"), Tone::Plain)),
-            EventKind::Left => Some((format!("{node} has left the cluster"), Tone::Plain)),
-            _ => None,
+    fn layout(&mut self, at: Time, version: u64, owners: u32) -> Option<(String, Tone)> {
+        let (_, newest, owners_before) = self.layouts.last().copied().unwrap_or_default();
+        if version <= newest {
+            return None;
         }
+        self.layouts.push((at, version, owners));
+        (owners != owners_before).then(|| (format!("the ring has {}", format::count(owners, "owner")), Tone::Plain))
     }
 
     fn member(&mut self, observer: &NodeId, at: Time, change: &Change) -> Option<(String, Tone)> {
@@ -292,12 +268,6 @@ fn describe_layout_change(node: &NodeId, change: &LayoutChange) -> String {
 #[must_use]
 pub fn describe_action(action: &Action) -> Option<String> {
     match action {
-        Action::Client { .. }
-        | Action::Strong { .. }
-        | Action::Stop { .. }
-        | Action::Restart { .. }
-        | Action::PowerFailure => None,
-        Action::Crash { disk: CrashEffect::Kept, .. } => None,
         Action::Crash { node, disk: CrashEffect::Lost } => Some(format!("you wiped {node}’s disk")),
         Action::Crash { node, disk: CrashEffect::RolledBack } => {
             Some(format!("you restored an old copy of {node}’s disk"))
@@ -351,7 +321,7 @@ pub fn describe_action(action: &Action) -> Option<String> {
         Action::SlowControl { node, .. } => Some(format!("you slowed {node}’s control plane")),
         Action::Disk { node, fault: DiskFault::Copied } => Some(format!("you copied {node}’s disk")),
         Action::Disk { node, fault: DiskFault::Healthy } => Some(format!("you repaired {node}’s disk")),
-        // The resulting events describe these.
-        Action::Pause { .. } | Action::Resume { .. } | Action::Clock { .. } | Action::Disk { .. } => None,
+        // The resulting events describe requests, and the other faults of processes, clocks and disks.
+        _ => None,
     }
 }

@@ -5,6 +5,7 @@ use std::rc::Rc;
 use quorate_client::api::{Replica, ReplicasResponse, encoded};
 use yew::prelude::*;
 
+use crate::dashboard::grid::grid;
 use crate::dashboard::keys::model::clock::{now_ms, time_text};
 use crate::dashboard::keys::requests::task::Task;
 use crate::dashboard::poll::use_poll;
@@ -48,16 +49,12 @@ pub(crate) fn Replicas(props: &Props) -> Html {
             })));
         }));
     });
+    let headings = html! { <><th>{"Node"}</th><th>{"State"}</th><th>{"Version vector"}</th></> };
     let content = match &*report {
         None => html! { <p class="key-note">{"Querying the replicas…"}</p> },
         Some(Err(reason)) => html! { <p class="key-note">{format!("Unknown: {reason}.")}</p> },
         Some(Ok((report, at_ms))) => html! {<>
-            <div class="table-scroll" tabindex="0" role="region" aria-label="Replicas">
-                <table class="grid">
-                    <thead><tr><th>{"Node"}</th><th>{"State"}</th><th>{"Version vector"}</th></tr></thead>
-                    <tbody>{for report.replicas.iter().map(|replica| row(replica, report, &failures))}</tbody>
-                </table>
-            </div>
+            {grid("Replicas", headings, report.replicas.iter().map(|replica| row(replica, report, &failures)))}
             <p class="key-note">{format!("Compared among the replicas that responded at {}.", time_text(*at_ms))}</p>
         </>},
     };

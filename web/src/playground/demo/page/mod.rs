@@ -47,6 +47,7 @@ pub enum Msg {
 }
 
 /// The page of a demo.
+#[derive(Default)]
 pub struct DemoPage {
     demo: Option<(Rc<Demo>, Session)>,
     /// The reason why the file cannot be read, or why this step cannot be played with the chosen controls.
@@ -59,7 +60,7 @@ pub struct DemoPage {
     pending: Option<bool>,
     open_term: Option<usize>,
     theme: u32,
-    _listeners: [EventListener; 4],
+    _listeners: Vec<EventListener>,
 }
 
 impl Component for DemoPage {
@@ -69,16 +70,7 @@ impl Component for DemoPage {
     fn create(context: &Context<Self>) -> Self {
         let (link, source) = (context.link().clone(), context.props().link.source.clone());
         link.send_future(async move { Msg::Loaded(source::load(&source).await) });
-        Self {
-            demo: None,
-            failure: None,
-            step: 0,
-            chosen: Positions::new(),
-            pending: None,
-            open_term: None,
-            theme: 0,
-            _listeners: input::listen(&context.link().callback(Msg::Input)),
-        }
+        Self { _listeners: input::listen(&context.link().callback(Msg::Input)).into(), ..Self::default() }
     }
 
     fn changed(&mut self, context: &Context<Self>, _: &Props) -> bool {

@@ -15,20 +15,11 @@ pub fn WorkloadPanel(props: &PanelProps) -> Html {
     let running = props.snapshot.model.borrow().playback.workload;
     let chosen = use_state(Workload::default);
     let workload = running.unwrap_or(*chosen);
-    let set = {
-        let (chosen, dispatch) = (chosen.clone(), props.tell.clone());
-        Callback::from(move |next: Workload| {
-            chosen.set(next);
-            if running.is_some() {
-                dispatch.emit(Msg::Workload(Some(next)));
-            }
-        })
-    };
-    let slider = |label: &'static str,
-                  value: u16,
-                  (min, max): (u16, u16),
-                  unit: &'static str,
-                  to: fn(Workload, u16) -> Workload| {
+    let set = filter_map(&props.tell, move |next: Workload| {
+        chosen.set(next);
+        running.map(|_| Msg::Workload(Some(next)))
+    });
+    let slider = |label: &str, value: u16, (min, max): (u16, u16), unit: &str, to: fn(Workload, u16) -> Workload| {
         let oninput = filter_map(&set, move |event: InputEvent| Some(to(workload, value_of(&event).parse().ok()?)));
         let text = format!("{value}{unit}");
         html! {

@@ -8,6 +8,7 @@ use crate::platform::browser::value_of;
 use crate::playground::msg::Msg;
 use crate::playground::palette::{self, Offer};
 use crate::playground::panels::props::PanelProps;
+use crate::views::common::msg::filter_map;
 
 /// Renders the command palette.
 #[component]
@@ -16,39 +17,29 @@ pub fn Palette(props: &PanelProps) -> Html {
     let at = use_state(|| 0_usize);
     let offers = palette::find(&typed, &props.snapshot.model.borrow());
     let chosen = (*at).min(offers.len().saturating_sub(1));
-    let oninput = {
-        let (typed, at) = (typed.clone(), at.clone());
-        Callback::from(move |event: InputEvent| {
-            typed.set(value_of(&event));
-            at.set(0);
-        })
+    let (set_typed, set_at) = (typed.setter(), at.setter());
+    let oninput = move |event: InputEvent| {
+        set_typed.set(value_of(&event));
+        set_at.set(0);
     };
-    let onkeydown = {
-        let (at, count) = (at.clone(), offers.len().max(1));
-        Callback::from(move |event: KeyboardEvent| {
-            let goal = match event.key().as_str() {
-                "ArrowDown" => (chosen + 1) % count,
-                "ArrowUp" => (chosen + count - 1) % count,
-                _ => return,
-            };
-            event.prevent_default();
-            at.set(goal);
-        })
+    let count = offers.len().max(1);
+    let onkeydown = move |event: KeyboardEvent| {
+        match event.key().as_str() {
+            "ArrowDown" => at.set((chosen + 1) % count),
+            "ArrowUp" => at.set((chosen + count - 1) % count),
+            _ => return,
+        }
+        event.prevent_default();
     };
     let field = use_node_ref();
-    let onsubmit = {
-        let (field, typed, props) = (field.clone(), typed.clone(), props.clone());
-        Callback::from(move |event: SubmitEvent| {
-            event.prevent_default();
-            // Search again: a fast typist can press Enter before the matches for the last letters are rendered.
-            let text = field.cast::<HtmlInputElement>().map(|field| field.value()).unwrap_or_default();
-            let at = if text == *typed { chosen } else { 0 };
-            let offer = palette::find(&text, &props.snapshot.model.borrow()).into_iter().nth(at);
-            if let Some(offer) = offer {
-                props.tell.emit(Msg::Taken(offer.taken));
-            }
-        })
-    };
+    let (input, rendered, snapshot) = (field.clone(), typed.clone(), props.snapshot.clone());
+    let onsubmit = filter_map(&props.tell, move |event: SubmitEvent| {
+        event.prevent_default();
+        // Search again: a fast typist can press Enter before the matches for the last letters are rendered.
+        let text = input.cast::<HtmlInputElement>()?.value();
+        let at = if text == *rendered { chosen } else { 0 };
+        palette::find(&text, &snapshot.model.borrow()).into_iter().nth(at).map(|offer| Msg::Taken(offer.taken))
+    });
     let row = |(index, offer): (usize, &Offer)| {
         let taken = offer.taken.clone();
         let onclick = props.tell.reform(move |_: MouseEvent| Msg::Taken(taken.clone()));

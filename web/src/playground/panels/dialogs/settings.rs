@@ -2,7 +2,6 @@
 
 use quorate_core::config::{Replication, Strategies, Strategy};
 use quorate_core::sim::{Schedule, Setting};
-use web_sys::HtmlInputElement;
 use yew::prelude::*;
 
 use crate::components::shortcuts::Shortcut;
@@ -96,35 +95,24 @@ fn newest_wins() -> Strategies {
 pub fn SettingForm(props: &Props) -> Html {
     let fields = use_state(|| Fields::of(&props.setting));
     let checked = fields.setting(&props.setting);
-    let change = |change: fn(&mut Fields, &HtmlInputElement)| {
+    let change = |change: fn(&mut Fields, String)| {
         let fields = fields.clone();
         Callback::from(move |event: InputEvent| {
-            if let Some(input) = event.target_dyn_into::<HtmlInputElement>() {
-                let mut next = (*fields).clone();
-                change(&mut next, &input);
-                fields.set(next);
-            }
+            let mut next = (*fields).clone();
+            change(&mut next, value_of(&event));
+            fields.set(next);
         })
     };
     let number =
         |label: &'static str, min: &'static str, max: &'static str, value: &str, oninput: Callback<InputEvent>| {
             html! { <label>{label}<input type="number" {min} {max} value={value.to_owned()} {oninput} /></label> }
         };
-    let onstrategy = {
-        let fields = fields.clone();
-        Callback::from(move |event: Event| {
-            fields.set(Fields { newest_wins: value_of(&event) == "newest", ..(*fields).clone() });
-        })
-    };
-    let onplacement = {
-        let fields = fields.clone();
-        Callback::from(move |event: Event| {
-            let partitions = value_of(&event) == PARTITIONS;
-            // The number of partitions must be a power of two.
-            let pieces = if partitions { "64" } else { "8" }.into();
-            fields.set(Fields { partitions, pieces, ..(*fields).clone() });
-        })
-    };
+    let onstrategy = change(|fields, value| fields.newest_wins = value == "newest");
+    let onplacement = change(|fields, value| {
+        fields.partitions = value == PARTITIONS;
+        // The number of partitions must be a power of two.
+        fields.pieces = if fields.partitions { "64" } else { "8" }.into();
+    });
     let before = props.tell.reform(|_: MouseEvent| Msg::Shortcut(Shortcut::RunBefore));
     let valid = checked.clone().ok();
     let again = valid.clone().filter(|setting| *setting != props.setting && !props.is_lesson);
@@ -136,29 +124,29 @@ pub fn SettingForm(props: &Props) -> Html {
     let onagain = filter_map(&props.tell, move |_: MouseEvent| Some(Msg::Change(Box::new(again.clone()?))));
     html! {
         <form class="new-run" {onsubmit} novalidate={true}>
-            {number("Seed", "0", "18446744073709551615", &fields.seed, change(|fields, input| fields.seed = input.value()))}
-            {number("Nodes", "1", "64", &fields.nodes, change(|fields, input| fields.nodes = input.value()))}
-            {number("Replicas N", "1", "16", &fields.n, change(|fields, input| fields.n = input.value()))}
-            {number("Read quorum R", "1", "16", &fields.r, change(|fields, input| fields.r = input.value()))}
-            {number("Write quorum W", "1", "16", &fields.w, change(|fields, input| fields.w = input.value()))}
+            {number("Seed", "0", "18446744073709551615", &fields.seed, change(|fields, value| fields.seed = value))}
+            {number("Nodes", "1", "64", &fields.nodes, change(|fields, value| fields.nodes = value))}
+            {number("Replicas N", "1", "16", &fields.n, change(|fields, value| fields.n = value))}
+            {number("Read quorum R", "1", "16", &fields.r, change(|fields, value| fields.r = value))}
+            {number("Write quorum W", "1", "16", &fields.w, change(|fields, value| fields.w = value))}
             <label>{"Placement"}
-                <select onchange={onplacement}>
+                <select oninput={onplacement}>
                     <option value={TOKENS} selected={!fields.partitions}>{"tokens per node"}</option>
                     <option value={PARTITIONS} selected={fields.partitions}>{"fixed partitions"}</option>
                 </select>
             </label>
-            {number("How many", "1", "1024", &fields.pieces, change(|fields, input| fields.pieces = input.value()))}
+            {number("How many", "1", "1024", &fields.pieces, change(|fields, value| fields.pieces = value))}
             <label>{"Conflicts"}
-                <select onchange={onstrategy}>
+                <select oninput={onstrategy}>
                     <option value="both" selected={!fields.newest_wins}>{"keep siblings"}</option>
                     <option value="newest" selected={fields.newest_wins}>{"last write wins"}</option>
                 </select>
             </label>
             <label class="check"><input type="checkbox" checked={fields.strict}
-                oninput={change(|fields, input| fields.strict = input.checked())} />
+                oninput={change(|fields, _| fields.strict = !fields.strict)} />
                 {"Strict quorum: owners only"}</label>
             <label class="check"><input type="checkbox" checked={fields.strong}
-                oninput={change(|fields, input| fields.strong = input.checked())} />{"Strong keys, too"}</label>
+                oninput={change(|fields, _| fields.strong = !fields.strong)} />{"Strong keys, too"}</label>
             <p class="error" role="alert">{checked.as_ref().err()}</p>
             <div class="actions">
                 <button class="button" disabled={checked.is_err()}>{"Begin"}</button>

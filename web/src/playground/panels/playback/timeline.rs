@@ -124,17 +124,12 @@ pub fn broken(line: Line, steps: &[Step]) -> Vec<(u64, u64)> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::fixture::node;
+    use crate::fixture::{crash, node};
     use proptest::prelude::*;
-    use quorate_core::sim::CrashEffect;
     use std::time::Duration;
 
     fn step(at_ms: u64, action: Action) -> Step {
         Step { at: Time::from_ms(at_ms), action }
-    }
-
-    fn crash(name: &str) -> Action {
-        Action::Crash { node: node(name), disk: CrashEffect::Kept }
     }
 
     fn line() -> Line {
