@@ -56,8 +56,6 @@ pub(super) fn panel(model: &Model, node: &NodeView, dispatch: &Dispatch) -> Html
                     <><br /><span class="ailment">{format::sentence(ailment.title())}{" "}{ailment.extent()}</span></>
                 })}
             </p>
-            {menu_buttons(model, &model.selection, dispatch)}
-            if !model.is_real { <div class="actions"><button class="button quiet" onclick={mark}>{"Mark"}</button></div> }
             <dl class="facts">
                 <dt>{"keys"}</dt><dd>if reports || !model.is_real { {node.keys} } else { {"unknown"} }</dd>
                 <dt>{"tokens"}</dt><dd>{owned}</dd>
@@ -75,6 +73,8 @@ pub(super) fn panel(model: &Model, node: &NodeView, dispatch: &Dispatch) -> Html
             if reports {
                 <section><h2>{format!("Members as {} sees them", node.node)}</h2>{members(model, node, dispatch)}</section>
             }
+            {menu_buttons(model, &model.selection, dispatch)}
+            if !model.is_real { <div class="actions"><button class="button quiet" onclick={mark}>{"Mark"}</button></div> }
         </>
     }
 }
