@@ -174,7 +174,7 @@ impl<S: Storage> Node<S> {
         let live = layout.owners().filter(|node| self.membership.state_of(node) != State::Dead).count();
         let replication = self.context.start.config.cluster.replication;
         let needed = usize::from(replication.r.max(replication.w).get()).min(layout.len());
-        (live < needed).then(|| format!("only {live} of the owners are alive, a quorum needs {needed}"))
+        (live < needed).then(|| format!("only {live} of the owners are reachable, a quorum needs {needed}"))
     }
 
     /// Returns true if the layout still names an earlier store of this node. It may serve, but cannot vote on layouts,

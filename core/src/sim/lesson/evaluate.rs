@@ -192,12 +192,8 @@ impl Evaluator<'_> {
         let sets: Vec<_> = cluster.held(key).into_iter().filter_map(|(_, set)| set.ok()).collect();
         let merged = SiblingSet::merged(sets.iter());
         let is_lww = cluster.setting.strategies.of(key) == Strategy::Lww;
-        let winner = merged.live().map(|(_, version)| version.stamp).max().filter(|_| is_lww);
-        merged
-            .live()
-            .filter(|(_, version)| winner.is_none_or(|stamp| stamp == version.stamp))
-            .map(|(dot, _)| dot)
-            .collect()
+        let current = if is_lww { merged.collapsed() } else { merged };
+        current.live().map(|(dot, _)| dot).collect()
     }
 
     fn is_cut(&self, nodes: &[NodeId]) -> bool {

@@ -26,10 +26,10 @@ impl RuleViolation {
     pub(super) fn to_learner(self) -> String {
         match self {
             Self::Forbidden(what) => {
-                format!("This lesson does not allow {what}. Rewind to before that, or start over.")
+                format!("This lesson does not allow {what}. Undo that, or start over.")
             }
             Self::TooMany { count, most } => {
-                format!("That took {count} actions, but the limit is {most}. Rewind, or start over.")
+                format!("That took {count} actions, but the limit is {most}. Undo, or start over.")
             }
         }
     }

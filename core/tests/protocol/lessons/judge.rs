@@ -21,7 +21,7 @@ fn a_solution_with_a_disallowed_action_is_rejected() {
         .map(|timed_action| TimedAction { after_ms: timed_action.after_ms + 10, ..timed_action.clone() });
     let timed_actions: Vec<TimedAction> = [crash].into_iter().chain(later).collect();
     let mut learner = Learner::doing(&lesson, &timed_actions, Chosen::default(), SHORT);
-    let objection = "This lesson does not allow crashing a node. Rewind to before that, or start over.";
+    let objection = "This lesson does not allow crashing a node. Undo that, or start over.";
     assert_eq!((learner.view().near.as_deref(), &learner.view().reached), (Some(objection), &None));
 
     // The learner rewinds to before the crash, and repeats the other actions.
@@ -49,7 +49,7 @@ fn a_solution_with_too_many_actions_is_rejected() {
     let learner = Learner::doing(&lesson, &timed_actions, Chosen::default(), SHORT);
     let view = learner.view();
     assert_eq!((view.deeds, &view.reached), (5, &None));
-    assert_eq!(view.near.as_deref(), Some("That took 5 actions, but the limit is 4. Rewind, or start over."));
+    assert_eq!(view.near.as_deref(), Some("That took 5 actions, but the limit is 4. Undo, or start over."));
 }
 
 #[test]
