@@ -162,7 +162,7 @@ impl Stage {
 
     fn tab_stop(&self, listed: &[usize]) -> Option<usize> {
         let cursor = self.cursor.as_ref().and_then(|id| spots::find(&self.sheet, id));
-        cursor.or(listed.first().copied()).or((!self.sheet.spots.is_empty()).then_some(0))
+        cursor.or_else(|| listed.first().copied()).or_else(|| (!self.sheet.spots.is_empty()).then_some(0))
     }
 
     /// Renders the transparent buttons that serve the keyboard and screen readers.
