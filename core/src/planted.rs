@@ -1,10 +1,13 @@
 //! Bugs that can be injected on purpose, to show that the simulator's checkers catch them. They need the `planted`
-//! feature, which no release build has.
+//! feature, which a release has only in the WebAssembly module of the exercises.
 //!
 //! The bugs are `planted!` statements rather than patches, each of which would need its own build of several minutes.
 //! This way one build has them all, and the compiler checks them.
 
 use serde::{Deserialize, Serialize};
+
+/// True if this build contains the bugs.
+pub const ENABLED: bool = cfg!(feature = "planted");
 
 /// A bug that can be injected.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]

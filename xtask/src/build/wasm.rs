@@ -13,10 +13,13 @@ use crate::build::small_std;
 use crate::support::command;
 use crate::support::workspace::Workspace;
 
+/// Outside a release, all binaries share the core with planted bugs, so that it is compiled once.
+const PLANTED: &str = "--features=quorate-web/planted";
+
 /// Builds the web UI's binaries, unoptimised.
 pub(crate) fn for_dev(workspace: &Workspace) -> Result<Artifacts> {
     let mut cargo = workspace.cargo();
-    cargo.args(["build", "--package=quorate-web", "--bins"]);
+    cargo.args(["build", "--package=quorate-web", "--bins", PLANTED]);
     Artifacts::of(cargo)
 }
 
@@ -24,15 +27,19 @@ pub(crate) fn for_dev(workspace: &Workspace) -> Result<Artifacts> {
 pub(crate) fn for_tests(workspace: &Workspace) -> Result<Artifacts> {
     let mut cargo = workspace.cargo();
     cargo.args(["build", "--profile=test", "--package=quorate-web", "--package=quorate-wasm"]);
-    cargo.args(["--lib", "--bins", "--test=components"]);
+    cargo.args(["--lib", "--bins", "--test=components", PLANTED]);
     Artifacts::of(cargo)
 }
 
-/// Builds the web UI's binaries for a release.
+/// Builds the web UI's binaries for a release. Separate calls keep the planted bugs out of all but the exercises' Worker.
 pub(crate) fn for_release(workspace: &Workspace) -> Result<Artifacts> {
-    let mut cargo = small_std::cargo(workspace)?;
-    cargo.args(["build", "--profile=web", "--package=quorate-web", "--bins"]);
-    Artifacts::of(cargo)
+    let mut built = Vec::new();
+    for selection in [&["--bins"][..], &["--bin=homework", PLANTED]] {
+        let mut cargo = small_std::cargo(workspace)?;
+        cargo.args(["build", "--profile=web", "--package=quorate-web"]).args(selection);
+        built.extend(Artifacts::of(cargo)?.0);
+    }
+    Ok(Artifacts(built))
 }
 
 /// The artefacts that Cargo reported.

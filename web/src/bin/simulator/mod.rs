@@ -1,0 +1,119 @@
+//! A simulator in a Web Worker. It runs the simulation off the main thread, so that the UI never blocks on it. Commands
+//! and updates are exchanged as transferred byte buffers. All logic is in `model::pacing`.
+
+#[path = "../../../../wasm/src/allocator.rs"]
+mod allocator;
+
+use std::cell::RefCell;
+use std::rc::Rc;
+use std::time::Duration;
+
+use js_sys::{Array, Uint8Array};
+use quorate_core::sim::Setting;
+use quorate_web::model::pacing::Pacer;
+use wasm_bindgen::prelude::*;
+use web_sys::{DedicatedWorkerGlobalScope, MessageEvent, Performance};
+
+/// Interval between turns, in milliseconds: one frame at 60 Hz. While seeking, turns run back to back.
+const TURN_INTERVAL_MS: i32 = 16;
+/// Time budget of a turn, in milliseconds, so that commands are handled promptly.
+const TURN_BUDGET_MS: f64 = 12.0;
+/// Updates larger than this are throttled, because decoding one takes part of the UI's frame time.
+const LARGE_UPDATE_BYTES: usize = 32 * 1_024;
+/// Minimum interval after a large update, in milliseconds.
+const LARGE_UPDATE_INTERVAL_MS: f64 = 50.0;
+
+struct Runtime {
+    pacer: Pacer,
+    scope: DedicatedWorkerGlobalScope,
+    performance: Performance,
+    last_turn_ms: f64,
+    /// Earliest time of the next update, unless the user is waiting for it.
+    next_update_ms: f64,
+    timer_is_set: bool,
+    wake: Option<Closure<dyn FnMut()>>,
+}
+
+impl Runtime {
+    /// Advances the simulation, sends an update to the UI, and schedules the next turn if one is needed.
+    fn turn(&mut self) {
+        let began_ms = self.performance.now();
+        let elapsed_ms = (began_ms - self.last_turn_ms).max(0.0);
+        self.last_turn_ms = began_ms;
+        let performance = &self.performance;
+        let was_seeking = self.pacer.player().is_fast_forwarding();
+        self.pacer
+            .turn(Duration::from_secs_f64(elapsed_ms / 1_000.0), || performance.now() - began_ms > TURN_BUDGET_MS);
+        // When a seek finishes, the user is waiting for the result.
+        let has_arrived = was_seeking && !self.pacer.player().is_fast_forwarding();
+        if has_arrived || began_ms >= self.next_update_ms {
+            self.publish();
+        }
+        self.set_timer();
+    }
+
+    fn publish(&mut self) {
+        let Some(update) = self.pacer.response() else { return };
+        let bytes = postcard::to_allocvec(&update).expect("messages are serializable");
+        let pause_ms = match (bytes.len() > LARGE_UPDATE_BYTES, self.pacer.player().is_fast_forwarding()) {
+            (true, _) => LARGE_UPDATE_INTERVAL_MS,
+            (false, true) => f64::from(TURN_INTERVAL_MS),
+            (false, false) => 0.0,
+        };
+        self.next_update_ms = self.performance.now() + pause_ms;
+        let bytes = Uint8Array::from(bytes.as_slice());
+        let transfer = Array::of1(&bytes.buffer());
+        self.scope.post_message_with_transfer(&bytes.buffer(), &transfer).expect("a fresh buffer can be transferred");
+    }
+
+    /// Restarts the timer. Time that passed without turns, while the simulation was paused, is skipped.
+    fn wake_up(&mut self) {
+        if !self.timer_is_set {
+            self.last_turn_ms = self.performance.now();
+            self.set_timer();
+        }
+    }
+
+    fn set_timer(&mut self) {
+        self.timer_is_set = !self.pacer.player().is_idle();
+        if let (true, Some(wake)) = (self.timer_is_set, &self.wake) {
+            let interval_ms = if self.pacer.player().is_fast_forwarding() { 0 } else { TURN_INTERVAL_MS };
+            self.scope
+                .set_timeout_with_callback_and_timeout_and_arguments_0(wake.as_ref().unchecked_ref(), interval_ms)
+                .expect("a worker has timers");
+        }
+    }
+}
+
+fn receive(runtime: &Rc<RefCell<Runtime>>, message: &MessageEvent) {
+    let bytes = Uint8Array::new(&message.data()).to_vec();
+    let mut runtime = runtime.borrow_mut();
+    runtime.pacer.request(postcard::from_bytes(&bytes).expect("the UI and the Worker come from the same build"));
+    runtime.publish();
+    runtime.wake_up();
+}
+
+pub(crate) fn run() {
+    let scope: DedicatedWorkerGlobalScope = js_sys::global().unchecked_into();
+    let performance = scope.performance().expect("a worker has a clock");
+    let runtime = Rc::new(RefCell::new(Runtime {
+        pacer: Pacer::new(&Setting::playground().with_optimistic_writes()),
+        scope: scope.clone(),
+        last_turn_ms: performance.now(),
+        performance,
+        next_update_ms: 0.0,
+        timer_is_set: false,
+        wake: None,
+    }));
+    let waking = Rc::clone(&runtime);
+    runtime.borrow_mut().wake = Some(Closure::new(move || waking.borrow_mut().turn()));
+    let receiving = Rc::clone(&runtime);
+    let on_message = Closure::<dyn FnMut(MessageEvent)>::new(move |message| receive(&receiving, &message));
+    scope.set_onmessage(Some(on_message.as_ref().unchecked_ref()));
+    // The Worker lives as long as the web page, so its only handler is never dropped.
+    on_message.forget();
+    // The first message signals to the UI that the Worker accepts commands.
+    let mut runtime = runtime.borrow_mut();
+    runtime.publish();
+    runtime.wake_up();
+}
