@@ -1,6 +1,7 @@
 //! Wrappers around browser APIs: focus, preferences, local storage, clocks, URL, clipboard and files.
 
-use std::cell::Cell;
+use std::cell::{Cell, RefCell};
+use std::collections::BTreeMap;
 
 use gloo::events::EventListener;
 use gloo::timers::callback::Timeout;
@@ -61,17 +62,24 @@ pub fn toggle_theme() {
     keep(THEME_KEY, theme);
 }
 
+thread_local! {
+    /// The values that local storage rejected, because it is blocked or full.
+    static UNSAVED: RefCell<BTreeMap<String, String>> = const { RefCell::new(BTreeMap::new()) };
+}
+
 /// Reads a value from local storage.
 #[must_use]
 pub fn kept(name: &str) -> Option<String> {
-    window().local_storage().ok().flatten().and_then(|storage| storage.get_item(name).ok().flatten())
+    let unsaved = UNSAVED.with_borrow(|unsaved| unsaved.get(name).cloned());
+    unsaved.or_else(|| window().local_storage().ok()??.get_item(name).ok()?)
 }
 
-/// Writes a value to local storage. If that is unavailable, the value is not persisted.
+/// Writes a value to local storage. If that is unavailable, the value lasts until the page is unloaded.
 pub fn keep(name: &str, value: &str) {
-    if let Ok(Some(storage)) = window().local_storage() {
-        drop(storage.set_item(name, value));
-    }
+    let is_saved = window().local_storage().ok().flatten().is_some_and(|storage| storage.set_item(name, value).is_ok());
+    UNSAVED.with_borrow_mut(
+        |unsaved| if is_saved { unsaved.remove(name) } else { unsaved.insert(name.into(), value.into()) },
+    );
 }
 
 /// Focuses an element as soon as it is visible. That can take several renders: a view first measures its canvas.

@@ -11,6 +11,8 @@ pub mod lesson;
 pub mod msg;
 pub mod palette;
 pub mod panels;
+mod progress;
 pub mod recovery;
 pub mod share;
 pub mod site;
+mod syllabus;

@@ -36,6 +36,8 @@ impl Progress {
 
     /// Records a solution.
     pub fn solve(&mut self, id: &str, actions: u32) {
+        // Another tab may have changed it.
+        *self = Self::kept();
         self.0.entry(id.to_owned()).and_modify(|fewest| *fewest = actions.min(*fewest)).or_insert(actions);
         browser::keep(STORAGE_KEY, &self.text());
     }

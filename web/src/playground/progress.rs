@@ -1,0 +1,26 @@
+//! The items of the course that have been completed in this browser. Every call reads the storage, which tabs share.
+
+use super::lesson::progress::Progress as SolvedLessons;
+use super::syllabus::{self, Kind};
+use crate::platform::browser;
+
+/// Holds the addresses of the completed demos and exercises, separated by spaces. Lessons keep their own record.
+const STORAGE_KEY: &str = "quorate.completed";
+
+/// Records an item as completed, unless it is outside the course, like a teacher's own demo.
+pub(crate) fn complete(kind: Kind, id: &str) {
+    if syllabus::ids(kind).any(|listed| listed == id) && !is_complete(kind, id) {
+        let stored = browser::kept(STORAGE_KEY).unwrap_or_default();
+        browser::keep(STORAGE_KEY, &format!("{stored} {}", kind.address(id)));
+    }
+}
+
+pub(crate) fn is_complete(kind: Kind, id: &str) -> bool {
+    browser::kept(STORAGE_KEY).is_some_and(|stored| stored.split(' ').any(|address| address == kind.address(id)))
+        || (kind == Kind::Lesson && SolvedLessons::kept().actions(id).is_some())
+}
+
+pub(crate) fn reset() {
+    browser::keep(STORAGE_KEY, "");
+    SolvedLessons::default().forget();
+}

@@ -1,0 +1,52 @@
+//! The course: the built-in demos, lessons and exercises, as six lectures. The start page in `index.html` and
+//! docs/teaching.md list them in this order.
+
+/// A kind of course material.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Kind {
+    Demo,
+    Lesson,
+    Exercise,
+}
+
+impl Kind {
+    /// Returns the URL fragment of an item, such as `#demo=quorums`.
+    pub(crate) fn address(self, id: &str) -> String {
+        format!("#{}={id}", ["demo", "lesson", "exercise"][self as usize])
+    }
+}
+
+/// The ids of each lecture's demos, lessons and exercises.
+const LECTURES: [[&[&str]; 3]; 6] = [
+    [&["consistent-hashing", "quorums"], &["a-fair-ring", "old-news", "any-two-may-die", "lose-a-write"], &[]],
+    [
+        &["happens-before", "vector-clocks", "crdts"],
+        &["merge-the-carts", "the-item-that-came-back", "the-clock-decides"],
+        &[],
+    ],
+    [
+        &["gossip", "hinted-handoff", "merkle-trees"],
+        &["framed", "a-note-at-the-neighbours", "one-in-five-hundred"],
+        &[],
+    ],
+    [&["linearizability", "cap"], &["two-hold-one-lock"], &[]],
+    [&["raft-elections", "raft-replication"], &["nothing-is-decided"], &[]],
+    [&["raft-safety"], &["who-may-lead", "the-leader-who-was-not-told"], &[]],
+];
+
+/// Returns every item of the course in order.
+pub(crate) fn items() -> impl Iterator<Item = (Kind, &'static str)> {
+    let lists =
+        LECTURES.into_iter().flat_map(|lists| [Kind::Demo, Kind::Lesson, Kind::Exercise].into_iter().zip(lists));
+    lists.flat_map(|(kind, ids)| ids.iter().map(move |id| (kind, *id)))
+}
+
+/// Returns the ids of one kind in order.
+pub(crate) fn ids(kind: Kind) -> impl Iterator<Item = &'static str> {
+    items().filter(move |(other, _)| *other == kind).map(|(_, id)| id)
+}
+
+/// Returns the next item of the same kind.
+pub(crate) fn after(kind: Kind, id: &str) -> Option<&'static str> {
+    ids(kind).skip_while(|other| *other != id).nth(1)
+}
