@@ -11,6 +11,7 @@ use serde_json::Value;
 
 use super::control::{Control, Positions, substitute};
 use super::instruction::{self, typed};
+use super::question::{PaperTask, Question};
 use super::sentence::{self, Variant};
 use crate::model::StageView;
 use crate::playground::lesson::catalog as lessons;
@@ -78,6 +79,19 @@ pub struct Step {
     /// Sentences for other outcomes of the controls. The first whose conditions hold replaces `say` and `check`.
     #[serde(default)]
     pub instead: Vec<Variant>,
+    pub(crate) question: Option<Question>,
+    /// An instruction to act on the drawing or the controls.
+    pub(crate) task: Option<String>,
+    pub(crate) on_paper: Option<PaperTask>,
+    was: Option<FormerNumbers>,
+}
+
+/// The numbers that a step had before its demo was rewritten.
+#[derive(Clone, Debug, PartialEq, Deserialize)]
+#[serde(untagged, expecting = "`was` must be a step number, or a list of them")]
+enum FormerNumbers {
+    One(usize),
+    Several(Vec<usize>),
 }
 
 /// One step of a demo, ready to be played.
@@ -152,6 +166,7 @@ impl Demo {
             let located = |cause| format!("step {number}: {cause}");
             let step: Step = typed(&filled(json)).map_err(located)?;
             self.validate_step(&step).map_err(located)?;
+            step.question.iter().try_for_each(|question| question.validate(number == 1)).map_err(located)?;
             let mut instructions = Vec::new();
             step.run.iter().try_for_each(|json| instruction::parse(json, &mut instructions)).map_err(located)?;
             for _ in instructions.iter().filter(|next| matches!(next, Instruction::Do(Action::Add | Action::AddApart)))

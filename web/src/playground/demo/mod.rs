@@ -7,6 +7,7 @@ pub mod file;
 mod instruction;
 pub mod page;
 pub mod presenter;
+mod question;
 #[cfg(not(target_arch = "wasm32"))]
 pub mod rehearsal;
 pub mod sentence;
