@@ -22,6 +22,7 @@ pub mod parts;
 pub mod raft_log;
 mod selection;
 mod snapshot;
+pub mod solution_link;
 mod stage_view;
 mod state;
 pub mod trace;
