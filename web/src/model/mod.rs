@@ -5,6 +5,7 @@ pub mod camera;
 pub mod clients;
 pub mod clock;
 pub mod event_log;
+pub mod exercise;
 pub mod explain;
 pub mod fault_tools;
 pub mod faults;

@@ -12,6 +12,8 @@ use web_sys::{MessageEvent, Worker, WorkerOptions, WorkerType};
 
 /// The script of the simulator Worker, which the build puts beside the page.
 pub const CLUSTER: &str = "./worker_loader.js";
+/// The script of the exercises' Worker, whose core has the planted bugs.
+pub const HOMEWORK: &str = "./homework_loader.js";
 /// The script of the file Worker.
 pub const FILES: &str = "./files_loader.js";
 

@@ -1,5 +1,5 @@
 //! A simulator in a Web Worker. It runs the simulation off the main thread, so that the UI never blocks on it. Commands
-//! and updates are exchanged as transferred byte buffers. All logic is in `model::pacing`.
+//! and updates are exchanged as transferred byte buffers. All logic is in `model`.
 
 #[path = "../../../../wasm/src/allocator.rs"]
 mod allocator;
@@ -9,8 +9,9 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use js_sys::{Array, Uint8Array};
-use quorate_core::sim::Setting;
-use quorate_web::model::pacing::Pacer;
+use quorate_core::sim::player::Player;
+use serde::Serialize;
+use serde::de::DeserializeOwned;
 use wasm_bindgen::prelude::*;
 use web_sys::{DedicatedWorkerGlobalScope, MessageEvent, Performance};
 
@@ -23,8 +24,19 @@ const LARGE_UPDATE_BYTES: usize = 32 * 1_024;
 /// Minimum interval after a large update, in milliseconds.
 const LARGE_UPDATE_INTERVAL_MS: f64 = 50.0;
 
-struct Runtime {
-    pacer: Pacer,
+/// What a Worker runs.
+pub(crate) trait Simulator: 'static {
+    type Request: DeserializeOwned;
+    type Response: Serialize;
+
+    fn player(&self) -> &Player;
+    fn request(&mut self, request: Self::Request);
+    fn turn(&mut self, elapsed: Duration, out_of_time: impl FnMut() -> bool);
+    fn responses(&mut self) -> Vec<Self::Response>;
+}
+
+struct Runtime<S> {
+    simulator: S,
     scope: DedicatedWorkerGlobalScope,
     performance: Performance,
     last_turn_ms: f64,
@@ -34,18 +46,18 @@ struct Runtime {
     wake: Option<Closure<dyn FnMut()>>,
 }
 
-impl Runtime {
+impl<S: Simulator> Runtime<S> {
     /// Advances the simulation, sends an update to the UI, and schedules the next turn if one is needed.
     fn turn(&mut self) {
         let began_ms = self.performance.now();
         let elapsed_ms = (began_ms - self.last_turn_ms).max(0.0);
         self.last_turn_ms = began_ms;
         let performance = &self.performance;
-        let was_seeking = self.pacer.player().is_fast_forwarding();
-        self.pacer
+        let was_seeking = self.simulator.player().is_fast_forwarding();
+        self.simulator
             .turn(Duration::from_secs_f64(elapsed_ms / 1_000.0), || performance.now() - began_ms > TURN_BUDGET_MS);
         // When a seek finishes, the user is waiting for the result.
-        let has_arrived = was_seeking && !self.pacer.player().is_fast_forwarding();
+        let has_arrived = was_seeking && !self.simulator.player().is_fast_forwarding();
         if has_arrived || began_ms >= self.next_update_ms {
             self.publish();
         }
@@ -53,9 +65,12 @@ impl Runtime {
     }
 
     fn publish(&mut self) {
-        let Some(update) = self.pacer.response() else { return };
-        let bytes = postcard::to_allocvec(&update).expect("messages are serializable");
-        let pause_ms = match (bytes.len() > LARGE_UPDATE_BYTES, self.pacer.player().is_fast_forwarding()) {
+        self.simulator.responses().iter().for_each(|response| self.post(response));
+    }
+
+    fn post(&mut self, response: &S::Response) {
+        let bytes = postcard::to_allocvec(response).expect("messages are serializable");
+        let pause_ms = match (bytes.len() > LARGE_UPDATE_BYTES, self.simulator.player().is_fast_forwarding()) {
             (true, _) => LARGE_UPDATE_INTERVAL_MS,
             (false, true) => f64::from(TURN_INTERVAL_MS),
             (false, false) => 0.0,
@@ -75,9 +90,9 @@ impl Runtime {
     }
 
     fn set_timer(&mut self) {
-        self.timer_is_set = !self.pacer.player().is_idle();
+        self.timer_is_set = !self.simulator.player().is_idle();
         if let (true, Some(wake)) = (self.timer_is_set, &self.wake) {
-            let interval_ms = if self.pacer.player().is_fast_forwarding() { 0 } else { TURN_INTERVAL_MS };
+            let interval_ms = if self.simulator.player().is_fast_forwarding() { 0 } else { TURN_INTERVAL_MS };
             self.scope
                 .set_timeout_with_callback_and_timeout_and_arguments_0(wake.as_ref().unchecked_ref(), interval_ms)
                 .expect("a worker has timers");
@@ -85,19 +100,19 @@ impl Runtime {
     }
 }
 
-fn receive(runtime: &Rc<RefCell<Runtime>>, message: &MessageEvent) {
+fn receive(runtime: &Rc<RefCell<Runtime<impl Simulator>>>, message: &MessageEvent) {
     let bytes = Uint8Array::new(&message.data()).to_vec();
     let mut runtime = runtime.borrow_mut();
-    runtime.pacer.request(postcard::from_bytes(&bytes).expect("the UI and the Worker come from the same build"));
+    runtime.simulator.request(postcard::from_bytes(&bytes).expect("the UI and the Worker come from the same build"));
     runtime.publish();
     runtime.wake_up();
 }
 
-pub(crate) fn run() {
+pub(crate) fn run(simulator: impl Simulator) {
     let scope: DedicatedWorkerGlobalScope = js_sys::global().unchecked_into();
     let performance = scope.performance().expect("a worker has a clock");
     let runtime = Rc::new(RefCell::new(Runtime {
-        pacer: Pacer::new(&Setting::playground().with_optimistic_writes()),
+        simulator,
         scope: scope.clone(),
         last_turn_ms: performance.now(),
         performance,

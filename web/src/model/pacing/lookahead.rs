@@ -12,6 +12,10 @@ use super::narrator::{Narrator, Notable};
 pub(super) const NEAR: Duration = Duration::from_millis(60);
 /// How far to look: beyond the interval of anti-entropy, the slowest reaction.
 const HORIZON: Duration = Duration::from_secs(65);
+/// How far an exercise looks for a response: beyond the turn to a fallback node, but not as far as an election timeout.
+const RESPONSE_HORIZON: Duration = Duration::from_millis(200);
+/// How far an exercise looks when the student asks to wait.
+const WAIT_HORIZON: Duration = Duration::from_secs(10);
 /// The time after an action from which nothing counts as its consequence.
 const AFTERMATH: Duration = Duration::from_secs(180);
 /// The most instants in one search, which shortens the horizon of a large or busy cluster.
@@ -23,6 +27,8 @@ pub(super) struct Lookahead {
     pub(super) narrator: Narrator,
     /// What happens at the time that the search has reached.
     pub(super) found: Option<Notable>,
+    /// True if the student of an exercise has asked for the next consequence.
+    pub(super) is_waiting: bool,
     from: Time,
     instants: u32,
 }
@@ -31,7 +37,8 @@ impl Lookahead {
     /// Starts a search, and examines the current instant.
     pub(super) fn new(player: &Player, narrator: Narrator) -> Self {
         let from = player.world().now();
-        let mut lookahead = Self { preview: player.preview(), narrator, found: None, from, instants: 0 };
+        let mut lookahead =
+            Self { preview: player.preview(), narrator, found: None, is_waiting: false, from, instants: 0 };
         lookahead.advance(from);
         lookahead
     }
@@ -40,18 +47,28 @@ impl Lookahead {
         self.preview.player().world().now()
     }
 
+    /// Returns the time up to which playback may go.
+    pub(super) fn limit(&self) -> Time {
+        if self.narrator.exercise.is_some() && self.found.is_none() {
+            self.now().min(self.from + NEAR)
+        } else {
+            self.now()
+        }
+    }
+
     /// Takes what was found, and starts the next search from there.
     pub(super) fn resume(&mut self) -> Option<Notable> {
-        (self.from, self.instants) = (self.now(), 0);
+        (self.from, self.instants, self.is_waiting) = (self.now(), 0, false);
         self.found.take()
     }
 
     /// Continues the search. Returns true once it has ended without a result.
     pub(super) fn search(&mut self, out_of_time: &mut impl FnMut() -> bool) -> bool {
         while self.found.is_none() && (self.instants % 16 != 1 || !out_of_time()) {
-            let horizon = self.from + if self.expects_more() { HORIZON } else { NEAR };
+            let horizon = self.from + self.horizon();
             if self.now() >= horizon || self.instants >= INSTANTS_MAX {
-                return true;
+                self.found = self.is_waiting.then(|| Notable::Sentence("Nothing new has happened.".into()));
+                return !self.is_waiting;
             }
             self.advance(horizon);
         }
@@ -62,6 +79,15 @@ impl Lookahead {
         let events = self.preview.advance(limit);
         self.found = self.narrator.observe(self.preview.player(), &events);
         self.instants += 1;
+    }
+
+    fn horizon(&self) -> Duration {
+        match self.narrator.exercise {
+            None if self.expects_more() => HORIZON,
+            Some(_) if self.is_waiting => WAIT_HORIZON,
+            Some(_) if self.narrator.awaits_response() => RESPONSE_HORIZON,
+            _ => NEAR,
+        }
     }
 
     fn expects_more(&self) -> bool {

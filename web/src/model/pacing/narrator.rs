@@ -7,6 +7,7 @@ use std::time::Duration;
 use quorate_core::event::{Event, EventKind, MessageKind};
 use quorate_core::id::Key;
 use quorate_core::membership::{ChangeCause, ChangeKind};
+use quorate_core::sim::lesson::Traffic;
 use quorate_core::sim::player::Player;
 use quorate_core::sim::{Action, Step};
 use quorate_core::time::Time;
@@ -47,6 +48,8 @@ enum Topic {
 #[derive(Clone, Default)]
 pub(super) struct Narrator {
     pub(super) view: StageView,
+    /// The traffic that an exercise is about; `None` in other runs.
+    pub(super) exercise: Option<Vec<Traffic>>,
     /// The number of the schedule's steps that have been narrated.
     pub(super) steps: usize,
     pub(super) learners_turn_until: Time,
@@ -100,7 +103,7 @@ impl Narrator {
     }
 
     fn event(&mut self, player: &Player, event: &Event, instant: &[Event]) -> Option<String> {
-        let shown = player.lesson().and_then(|(lesson, _)| lesson.traffic.as_ref());
+        let shown = player.lesson().and_then(|(lesson, _)| lesson.traffic.as_ref()).or(self.exercise.as_ref());
         if shown.zip(traffic::of_event(&event.kind)).is_some_and(|(shown, kind)| !shown.contains(&kind)) {
             return None;
         }

@@ -3,6 +3,8 @@
 
 use std::time::Duration;
 
+use quorate_core::event::Event;
+use quorate_core::sim::lesson::Traffic;
 use quorate_core::sim::player::{Command, Player, Speed, Update};
 use quorate_core::sim::{Action, Setting, Step};
 use quorate_core::time::Time;
@@ -14,6 +16,7 @@ use super::narrator::{Narrator, Notable};
 use super::protocol::{Request, Response};
 use super::undo::{History, Press};
 use crate::model::{Pacing, StageView, traffic};
+use crate::text::{describe, format};
 
 const SECOND: Duration = Duration::from_secs(1);
 /// The most screen time that one turn catches up on, so that a hidden tab resumes where it was.
@@ -22,6 +25,10 @@ const ELAPSED_MAX: Duration = Duration::from_millis(100);
 const READING: [Duration; 3] = [Duration::from_millis(45), Duration::from_millis(1_500), Duration::from_secs(3)];
 /// The longest screen time before the next sentence. It leaves a second to compute a skip.
 const SHOWN_MAX: Duration = Duration::from_secs(4);
+/// How far a step goes beyond its event, so that new messages have left their node.
+const STEP_OVERSHOOT: Duration = Duration::from_millis(1);
+const BUG_REFUSED: &str =
+    "This run has a planted bug, but is shown without it. Only the “Find the bug” exercises run planted bugs.";
 
 /// A player with automatic speed, narration and undo.
 pub struct Pacer {
@@ -29,6 +36,8 @@ pub struct Pacer {
     pacing: Pacing,
     history: History,
     view: StageView,
+    /// The traffic that an exercise is about; `None` in other runs.
+    exercise: Option<Vec<Traffic>>,
     is_held: bool,
     /// The narrator as of the current sentence; the lookahead's is further on.
     narrator: Option<Narrator>,
@@ -47,6 +56,7 @@ impl Pacer {
             pacing: Pacing { is_auto: true, ..Pacing::default() },
             history: History::default(),
             view: StageView::default(),
+            exercise: None,
             is_held: false,
             narrator: None,
             lookahead: None,
@@ -94,15 +104,15 @@ impl Pacer {
         }
         let mut lookahead = self.lookahead.take().unwrap_or_else(|| self.look_ahead(0));
         self.pacing.is_resting = lookahead.search(&mut out_of_time);
-        let (elapsed, left) = (elapsed.min(ELAPSED_MAX), lookahead.now().since(now));
+        let (elapsed, left) = (elapsed.min(ELAPSED_MAX), lookahead.limit().since(now));
         let rate = self.rate(&lookahead);
         let stride = rate.map_or(left, |rate| rate.mul_f64(elapsed.as_secs_f64()).min(left));
         self.player.turn_by(stride, elapsed, out_of_time);
-        self.pacing.rate = Some((rate.unwrap_or_default(), lookahead.now()));
+        self.pacing.rate = Some((rate.unwrap_or_default(), lookahead.limit()));
         self.shown_for += elapsed;
         let is_due = rate.is_none() || !left.is_zero() && lookahead.found.is_some();
-        if self.player.world().now() >= lookahead.now() && (is_due || self.pacing.is_resting && !is_calm(&self.player))
-        {
+        let runs_on = self.pacing.is_resting && self.exercise.is_none() && !is_calm(&self.player);
+        if self.player.world().now() >= lookahead.now() && (is_due || runs_on) {
             self.arrive(&mut lookahead);
         }
         self.lookahead = Some(lookahead);
@@ -121,7 +131,54 @@ impl Pacer {
         })
     }
 
-    fn command(&mut self, command: Command) {
+    /// Paces an exercise: time stands still after the immediate consequences of an action, so nothing needs timing.
+    pub(crate) fn take_turns(&mut self, view: StageView, traffic: Vec<Traffic>) {
+        (self.view, self.exercise) = (view, Some(traffic));
+    }
+
+    /// Returns true if time stands still until the next request.
+    pub(crate) fn is_still(&self) -> bool {
+        let has_arrived = self.lookahead.as_ref().is_some_and(|ahead| self.player.world().now() >= ahead.limit());
+        !self.player.playback().playing || self.pacing.is_resting && has_arrived
+    }
+
+    /// Executes a command, and finishes any seek.
+    pub(crate) fn complete(&mut self, command: Command) {
+        self.command(command);
+        while self.player.is_fast_forwarding() {
+            self.player.turn(Duration::ZERO, || false);
+        }
+    }
+
+    /// Plays on to the next consequence.
+    pub(crate) fn wait(&mut self) {
+        self.command(Command::Play);
+        let mut lookahead = self.look_ahead(0);
+        (lookahead.is_waiting, self.pacing.is_resting) = (true, false);
+        self.lookahead = Some(lookahead);
+    }
+
+    /// Pauses just after the next message is sent, delivered or lost.
+    pub(crate) fn step(&mut self) {
+        let (now, mut preview, mut found) = (self.player.world().now(), self.player.preview(), Vec::new());
+        let is_followed = |event: &Event| {
+            event.at > now && event.kind.message().is_some_and(|kind| traffic::is_followed(kind, self.view))
+        };
+        let mut end = now + NEAR;
+        while preview.player().world().now() < end {
+            found.extend(preview.advance(end).into_iter().filter(is_followed));
+            end = found.first().map_or(end, |first| first.at + STEP_OVERSHOOT);
+        }
+        self.command(Command::Pause);
+        self.complete(Command::Seek(end));
+        let sentences: Vec<_> =
+            found.iter().take(3).map(|event| format::sentence(&describe::event(event)) + ".").collect();
+        self.pacing.sentence =
+            Some(if found.is_empty() { "No new message was sent.".into() } else { sentences.join(" ") });
+    }
+
+    fn command(&mut self, mut command: Command) {
+        let refused = setting_of(&mut command).filter(|_| self.exercise.is_none()).and_then(|it| it.planted.take());
         match &command {
             Command::Play | Command::Pause | Command::Share => {}
             Command::Watch(_) | Command::WatchTrees(_) | Command::Beside(_) => {}
@@ -139,6 +196,9 @@ impl Pacer {
             _ => self.reset(self.pacing.is_auto),
         }
         self.player.command(command);
+        if refused.is_some() {
+            self.pacing.sentence = Some(BUG_REFUSED.into());
+        }
     }
 
     fn act(&mut self, actions: Vec<Action>) {
@@ -167,6 +227,7 @@ impl Pacer {
             Narrator::new(&self.player)
         });
         (narrator.view, narrator.steps) = (self.view, self.player.applied().len() - new_steps);
+        narrator.exercise.clone_from(&self.exercise);
         Lookahead::new(&self.player, narrator.clone())
     }
 
@@ -209,5 +270,16 @@ impl Pacer {
         };
         (self.pacing.sentence, self.pacing.skipped) = (Some(sentence), skipped);
         (self.shown_at, self.shown_for) = (lookahead.now(), Duration::ZERO);
+    }
+}
+
+/// Returns the setting of the run that a command starts.
+fn setting_of(command: &mut Command) -> Option<&mut Setting> {
+    match command {
+        Command::New(setting) | Command::Change(setting) => Some(setting),
+        Command::Open(schedule, _) => Some(&mut schedule.setting),
+        Command::Learn { lesson, .. } => Some(&mut lesson.start.setting),
+        Command::Script(script) => Some(&mut script.setting),
+        _ => None,
     }
 }

@@ -3,10 +3,11 @@
 use std::time::Duration;
 
 use quorate_core::membership::State;
+use quorate_core::planted::PlantedBug;
 use quorate_core::sim::lesson::Lesson;
 use quorate_core::sim::player::{Command, Speed};
 use quorate_core::sim::script::{Instruction, Script};
-use quorate_core::sim::{Action, ClientOperation, MessageFault, Setting, Workload};
+use quorate_core::sim::{Action, ClientOperation, MessageFault, Schedule, Setting, Workload};
 use quorate_core::view::RaftRole;
 
 use super::{Animation, Pacer, Request};
@@ -231,4 +232,13 @@ fn a_patient_learner_can_solve_and_undo_every_lesson() {
         (0..12).for_each(|_| viewer.send(Request::Undo));
         assert_eq!((stages(&viewer), viewer.1.playback.now), (0, lesson.begin), "{}", lesson.id);
     }
+}
+
+#[test]
+fn a_run_with_a_planted_bug_opens_without_it_and_reports_that() {
+    let mut viewer = Viewer::new(1, 3);
+    let setting = Setting { planted: Some(PlantedBug::KeepNewest), ..Setting::default() };
+    viewer.send(Command::Open(Schedule { setting, steps: Vec::new() }, viewer.0.player().world().now()));
+    assert_eq!(viewer.0.player().schedule().setting, Setting::default());
+    assert!(viewer.1.pacing.sentence.is_some_and(|sentence| sentence.contains("planted bug")));
 }

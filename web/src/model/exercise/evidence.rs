@@ -1,0 +1,98 @@
+//! Explains a violation from the replays with and without the bug.
+
+use quorate_core::event::{Event, EventKind, OperationKind};
+use quorate_core::view::{Endpoint, OperationView, OutcomeView};
+
+use super::checker::Anomaly;
+use super::file::Exercise;
+use super::protocol::{Evidence, Moment};
+use super::replay::Replay;
+use crate::model::traffic;
+use crate::text::{format, narration};
+
+/// The most moments in an explanation. The latest are kept.
+const MOMENTS_MAX: usize = 8;
+
+pub(super) fn collect(exercise: &Exercise, anomaly: &Anomaly, buggy: &Replay, correct: &Replay) -> Evidence {
+    let (from, at, operations) = (buggy.begin, buggy.world.now(), buggy.world.view().operations);
+    let mut moments: Vec<_> =
+        operations.iter().filter_map(response).chain(buggy.events.iter().filter_map(turn)).collect();
+    let instead = |operation| outcome_without_bug(operation, buggy, correct);
+    let (sentence, instead) = match anomaly {
+        Anomaly::LostWrite(write) => (format!("{} was acknowledged, but no disk has it", name(write)), instead(write)),
+        Anomaly::LostUpdate(write) => {
+            let loss = "was acknowledged, but every replica has dropped it for a concurrent write";
+            (format!("{} {loss}", name(write)), instead(write))
+        }
+        Anomaly::StaleRead(read) => {
+            (format!("{}, and missed a write that had completed before it began", outcome(read)), instead(read))
+        }
+        Anomaly::Diverged { node, index, at } => {
+            let sentence = format!("{node} applied a different entry at index {index}.");
+            moments.push(Moment { at: *at, lane: Endpoint::Node(node.clone()), sentence });
+            let sentence = format!("{node} applied an entry at index {index}, where a different one had been applied");
+            (sentence, "no two nodes applied different entries at one index".into())
+        }
+    };
+    moments.retain(|moment| moment.at >= from);
+    moments.sort_by_key(|moment| moment.at);
+    moments.drain(..moments.len().saturating_sub(MOMENTS_MAX));
+    let is_shown = |event: &&Event| traffic::of_event(&event.kind).is_none_or(|kind| exercise.traffic.contains(&kind));
+    Evidence {
+        sentence: format::sentence(&sentence) + ".",
+        without_bug: format!("With the same actions and the right rule, {instead}."),
+        from,
+        at,
+        operations: operations.iter().filter(|it| it.started_at >= from).map(|it| it.id).collect(),
+        events: buggy.events.iter().filter(|event| turn(event).is_some()).map(|event| event.id).collect(),
+        moments,
+        trace: buggy.events.iter().filter(is_shown).cloned().collect(),
+    }
+}
+
+fn name(operation: &OperationView) -> String {
+    let OperationView { client, key, value, .. } = operation;
+    let what = value.as_ref().map(|value| format!("write of “{}”", format::short(value, 24)));
+    format!("{client}’s {}", what.unwrap_or_else(|| format!("read of {key}")))
+}
+
+fn outcome(operation: &OperationView) -> String {
+    match operation.outcome {
+        Some(OutcomeView::Found(_)) => narration::responses(&[operation], false),
+        Some(OutcomeView::Written) => format!("{} was acknowledged", name(operation)),
+        _ if operation.value.is_some() => format!("{} was never acknowledged", name(operation)),
+        _ => format!("{} failed", name(operation)),
+    }
+}
+
+fn outcome_without_bug(operation: &OperationView, buggy: &Replay, correct: &Replay) -> String {
+    // Both replays send the same requests in the same order.
+    let mut pairs = buggy.world.view().operations.into_iter().zip(correct.world.view().operations);
+    match pairs.find(|(own, _)| own.id == operation.id) {
+        Some((_, other)) if other.outcome == Some(OutcomeView::Written) => outcome(&other) + " and not lost",
+        Some((_, other)) => outcome(&other),
+        None => "the invariant held".into(),
+    }
+}
+
+fn response(operation: &OperationView) -> Option<Moment> {
+    let (lane, sentence) = (Endpoint::Client(operation.client.clone()), format::sentence(&outcome(operation)) + ".");
+    Some(Moment { at: operation.ended_at?, lane, sentence })
+}
+
+/// Describes an event that changes the course of a run.
+fn turn(event: &Event) -> Option<Moment> {
+    let what = match &event.kind {
+        EventKind::Crashed => "crashed".into(),
+        EventKind::DiskFault { .. } => "lost its disk".into(),
+        EventKind::Started { .. } => "restarted".into(),
+        EventKind::Led { term } => format!("became the leader of term {term}"),
+        EventKind::QuorumMet { operation, by, .. } => {
+            let kind = if *operation == OperationKind::Get { "read" } else { "write" };
+            format!("counted {} as a {kind} quorum", format::list(by))
+        }
+        EventKind::Repaired { replica, .. } => format!("repaired {replica}’s replica"),
+        _ => return None,
+    };
+    Some(Moment { at: event.at, lane: Endpoint::Node(event.node.clone()), sentence: format!("{} {what}.", event.node) })
+}

@@ -1,0 +1,81 @@
+//! The exercises in `web/exercises/`.
+
+use std::sync::LazyLock;
+use std::time::Duration;
+
+use quorate_core::id::Key;
+use quorate_core::sim::lesson::{LessonTool, Traffic};
+use quorate_core::sim::player::Command;
+use quorate_core::sim::script::{Instruction, Script};
+use quorate_core::sim::{Action, Setting};
+use serde::Deserialize;
+use xxhash_rust::xxh64::xxh64;
+
+use super::checker::Property;
+use crate::model::StageView;
+
+const FILES: [&str; 10] = [
+    include_str!("../../../exercises/early-ack.json"),
+    include_str!("../../../exercises/first-response.json"),
+    include_str!("../../../exercises/newest-wins.json"),
+    include_str!("../../../exercises/lost-hint.json"),
+    include_str!("../../../exercises/no-fsync.json"),
+    include_str!("../../../exercises/empty-replica.json"),
+    include_str!("../../../exercises/stale-leader.json"),
+    include_str!("../../../exercises/hasty-follower.json"),
+    include_str!("../../../exercises/double-vote.json"),
+    include_str!("../../../exercises/figure-8.json"),
+];
+
+/// A cluster with a planted bug, and the invariant to violate.
+#[derive(Debug, PartialEq, Eq, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Exercise {
+    pub(crate) id: String,
+    pub(crate) title: String,
+    pub(crate) level: String,
+    pub(crate) scenario: String,
+    /// The rule with the bug and without it, as lines of pseudocode.
+    pub(crate) wrong: Vec<String>,
+    pub(crate) right: Vec<String>,
+    /// `property` in plain words.
+    pub(crate) invariant: String,
+    pub(crate) goal: String,
+    pub(crate) tips: Vec<String>,
+    pub(crate) explanation: String,
+    pub(crate) view: StageView,
+    pub(crate) key: Key,
+    /// The permitted actions, besides those on messages.
+    pub(crate) tools: Vec<LessonTool>,
+    pub(crate) traffic: Vec<Traffic>,
+    pub(crate) setting: Setting,
+    pub(super) property: Property,
+    /// The actions that prepare the cluster, each with the milliseconds that pass after it.
+    start: Vec<(Action, u64)>,
+}
+
+impl Exercise {
+    /// Returns the exercises in the order of the course.
+    pub(crate) fn all() -> &'static [Self] {
+        static ALL: LazyLock<[Exercise; FILES.len()]> =
+            LazyLock::new(|| FILES.map(|file| serde_json::from_str(file).expect("the tests parse every exercise")));
+        &*ALL
+    }
+
+    pub(crate) fn find(id: &str) -> Option<&'static Self> {
+        Self::all().iter().find(|exercise| exercise.id == id)
+    }
+
+    /// Returns the commands that bring a player to the start of a student's run.
+    pub(super) fn opening(&self, student: &str, has_bug: bool) -> [Command; 2] {
+        let seed = xxh64(format!("{} {student}", self.id).as_bytes(), 0);
+        let planted = self.setting.planted.filter(|_| has_bug);
+        let setting = Setting { seed, planted, unsparing: true, ..self.setting.clone() }.with_optimistic_writes();
+        let start = (self.start.iter())
+            .flat_map(|(action, ms)| [Instruction::Do(action.clone()), Instruction::Wait(Duration::from_millis(*ms))]);
+        [
+            Command::Script(Box::new(Script { setting, steps: vec![start.collect()] })),
+            Command::Cue { step: 0, number: 0 },
+        ]
+    }
+}

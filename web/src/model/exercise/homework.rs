@@ -1,0 +1,147 @@
+//! Plays a student's attempt, and judges it as soon as it violates the invariant.
+
+use std::time::Duration;
+
+use quorate_core::sim::player::{Command, Player};
+use quorate_core::sim::{Setting, Step};
+use quorate_core::time::Time;
+
+use super::checker::Property;
+use super::file::Exercise;
+use super::judge::{admit, judge};
+use super::protocol::{Request, Response, Submission, Verdict};
+use crate::model::pacing::{self, Pacer};
+
+/// The state of the exercises' Worker.
+pub struct Homework {
+    pacer: Pacer,
+    attempt: Option<Attempt>,
+    outbox: Vec<Response>,
+}
+
+struct Attempt {
+    exercise: &'static Exercise,
+    student: String,
+    begin: Time,
+    /// The number of steps that prepared the cluster.
+    prepared: usize,
+    checked_at: Option<Time>,
+    is_judged: bool,
+}
+
+impl Default for Homework {
+    fn default() -> Self {
+        let mut pacer = Pacer::new(&Setting { nodes: 1, ..Setting::default() });
+        pacer.request(Command::Pause.into());
+        Self { pacer, attempt: None, outbox: vec![Response::Ready] }
+    }
+}
+
+impl Homework {
+    /// Returns the player.
+    #[must_use]
+    pub const fn player(&self) -> &Player {
+        self.pacer.player()
+    }
+
+    /// Executes a request.
+    pub fn request(&mut self, request: Request) {
+        match request {
+            Request::Pacer(request) => {
+                if matches!(request, pacing::Request::Act(_) | pacing::Request::Undo) {
+                    self.withdraw_verdict();
+                }
+                self.pacer.request(request);
+            }
+            Request::Start { exercise, student } => self.start(&exercise, student),
+            Request::Replay(submission) => self.replay(submission),
+            Request::Wait => self.pacer.wait(),
+            Request::Step => self.pacer.step(),
+            Request::Grade(submission) => self.outbox.push(Response::Graded(judge(&submission))),
+        }
+        self.check();
+    }
+
+    /// Plays for `elapsed` of screen time, or until `out_of_time` returns true.
+    pub fn turn(&mut self, elapsed: Duration, out_of_time: impl FnMut() -> bool) {
+        self.pacer.turn(elapsed, out_of_time);
+        self.check();
+    }
+
+    /// Returns the messages since the last call.
+    pub fn responses(&mut self) -> Vec<Response> {
+        let update = self.pacer.response().filter(|_| self.attempt.is_some());
+        // A frame follows the start of its run, and precedes its verdict.
+        let place = self.outbox.iter().rposition(|it| matches!(it, Response::Started { .. })).map_or(0, |at| at + 1);
+        self.outbox.splice(place..place, update.map(|update| Response::Pacer(Box::new(update))));
+        std::mem::take(&mut self.outbox)
+    }
+
+    fn start(&mut self, id: &str, student: String) {
+        let Some(exercise) = Exercise::find(id) else { return };
+        self.withdraw_verdict();
+        self.pacer.take_turns(exercise.view, exercise.traffic.clone());
+        exercise.opening(&student, true).into_iter().for_each(|command| self.pacer.complete(command));
+        self.pacer.complete(Command::Watch(Some(exercise.key.clone())));
+        let (begin, prepared) = (self.player().world().now(), self.player().applied().len());
+        self.attempt = Some(Attempt { exercise, student, begin, prepared, checked_at: Some(begin), is_judged: false });
+        self.outbox.push(Response::Started { begin });
+    }
+
+    fn replay(&mut self, submission: Submission) {
+        self.start(&submission.exercise, submission.student.clone());
+        if admit(&submission).is_ok() {
+            let begin = self.player().world().now();
+            for Step { at, action } in submission.steps.clone() {
+                self.pacer.complete(Command::Seek(Time(begin.0 + at.0)));
+                self.pacer.complete(Command::Act(action));
+            }
+            self.pacer.complete(Command::Seek(Time(begin.0 + submission.end.0)));
+        }
+        self.announce(judge(&submission), submission);
+    }
+
+    /// Returns the student's actions so far, without the hash of the run.
+    pub(super) fn submission(&self) -> Option<Submission> {
+        let Attempt { exercise, student, begin, prepared, .. } = self.attempt.as_ref()?;
+        let offset = |at: Time| Time::ZERO + at.since(*begin);
+        let steps = self.player().applied().get(*prepared..)?.iter();
+        let steps = steps.map(|step| Step { at: offset(step.at), ..step.clone() }).collect();
+        let end = offset(self.player().world().now());
+        Some(Submission { exercise: exercise.id.clone(), student: student.clone(), steps, end, hash: 0 })
+    }
+
+    fn check(&mut self) {
+        let world = self.pacer.player().world();
+        let Some(attempt) = self.attempt.as_mut().filter(|attempt| !attempt.is_judged) else { return };
+        let property = attempt.exercise.property;
+        // That check simulates minutes, so it waits for the end of a turn.
+        let is_early = property == Property::NoLostUpdate && !self.pacer.is_still();
+        // A replay cannot stop within an instant.
+        let is_within_instant = world.next_at() == Some(world.now());
+        if is_early || is_within_instant || attempt.checked_at.replace(world.now()) == Some(world.now()) {
+            return;
+        }
+        if let Some(mut submission) = self.submission()
+            && (admit(&submission).is_err() || property.anomaly(world).is_some())
+        {
+            submission.hash = world.hash();
+            self.announce(judge(&submission), submission);
+        }
+    }
+
+    fn announce(&mut self, verdict: Verdict, submission: Submission) {
+        self.pacer.request(Command::Pause.into());
+        self.attempt.iter_mut().for_each(|attempt| attempt.is_judged = true);
+        self.outbox.push(Response::Judged(Some(Box::new((submission, verdict)))));
+    }
+
+    fn withdraw_verdict(&mut self) {
+        let Some(attempt) = &mut self.attempt else { return };
+        attempt.checked_at = None;
+        if std::mem::take(&mut attempt.is_judged) {
+            self.outbox.push(Response::Judged(None));
+            self.pacer.request(Command::Play.into());
+        }
+    }
+}

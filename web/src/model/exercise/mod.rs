@@ -1,0 +1,16 @@
+//! "Find the bug": exercises in which a student makes a cluster with a planted bug violate an invariant, and the judge
+//! of their solutions. Only the exercises' Worker, which runs a `Homework`, has the bugs.
+
+mod checker;
+mod evidence;
+mod file;
+mod homework;
+mod judge;
+mod protocol;
+mod replay;
+#[cfg(test)]
+mod tests;
+
+pub use file::Exercise;
+pub use homework::Homework;
+pub use protocol::{Evidence, Moment, Request, Response, STEPS_MAX, Submission, Verdict};

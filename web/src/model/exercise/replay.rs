@@ -1,0 +1,65 @@
+//! Replays a submission on the exercise's own cluster, with the bug or without it.
+
+use std::time::Duration;
+
+use quorate_core::event::{Event, EventId, EventKind, MessageKind};
+use quorate_core::id::NodeId;
+use quorate_core::sim::player::Player;
+use quorate_core::sim::{Action, Setting, World};
+use quorate_core::time::Time;
+
+use super::file::Exercise;
+use super::protocol::Submission;
+
+pub(super) struct Replay {
+    pub(super) world: World,
+    pub(super) begin: Time,
+    /// The events since `begin`.
+    pub(super) events: Vec<Event>,
+}
+
+impl Replay {
+    /// Replays with the bug, or without it if the replay with the bug is given.
+    pub(super) fn new(exercise: &Exercise, submission: &Submission, buggy: Option<&Self>) -> Self {
+        let mut player = Player::new(&Setting { nodes: 1, ..Setting::default() });
+        exercise.opening(&submission.student, buggy.is_none()).into_iter().for_each(|command| player.command(command));
+        while player.is_fast_forwarding() {
+            player.turn(Duration::ZERO, || false);
+        }
+        let mut replay = Self { world: player.world().clone(), begin: player.world().now(), events: Vec::new() };
+        for step in &submission.steps {
+            replay.run_until(step.at);
+            if let (&Action::Message { sending, fate }, Some(buggy)) = (&step.action, buggy) {
+                let Some(sending) = replay.counterpart(buggy, sending) else { continue };
+                replay.world.apply(&Action::Message { sending, fate });
+            } else {
+                replay.world.apply(&step.action);
+            }
+        }
+        replay.run_until(submission.end);
+        replay
+    }
+
+    fn run_until(&mut self, offset: Time) {
+        let goal = Time(self.begin.0 + offset.0);
+        // The world buffers only its latest events.
+        while self.world.next_at().is_some_and(|at| at <= goal) {
+            self.world.step();
+            self.events.extend(self.world.take_events());
+        }
+        self.world.run_until(goal);
+        self.events.extend(self.world.take_events());
+    }
+
+    /// Finds a message of another replay by its sender, receiver, kind and ordinal, because event IDs diverge.
+    pub(super) fn counterpart(&self, other: &Self, sending: EventId) -> Option<EventId> {
+        let wanted = route(other.events.iter().find(|event| event.id == sending)?)?;
+        let is_alike = |event: &&Event| route(event) == Some(wanted);
+        let ordinal = other.events.iter().filter(is_alike).position(|event| event.id == sending)?;
+        self.events.iter().filter(is_alike).nth(ordinal).map(|event| event.id)
+    }
+}
+
+const fn route(event: &Event) -> Option<(&NodeId, &NodeId, MessageKind)> {
+    if let EventKind::Sent { to, message, .. } = &event.kind { Some((&event.node, to, *message)) } else { None }
+}

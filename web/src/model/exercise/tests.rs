@@ -1,0 +1,203 @@
+//! Solves the exercises as a student does: by presses and by reading the narration, with no control over timing.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use quorate_core::event::EventKind;
+use quorate_core::sim::player::Command;
+use quorate_core::sim::{Action, ClientOperation, ConsistencyOptions, MessageFault, StrongOperation};
+use quorate_core::time::Time;
+
+use super::judge::judge;
+use super::replay::Replay;
+use super::{Exercise, Homework, Request, Response, STEPS_MAX, Submission, Verdict};
+use crate::fixture::{key, node};
+use crate::model::fault_tools::Tool;
+use crate::model::{Pacing, faults, pacing};
+
+struct Student {
+    exercise: &'static Exercise,
+    homework: Homework,
+    /// The tenths of a second that the student hesitates once the narration has ended.
+    hesitation: usize,
+    pacing: Pacing,
+    /// The narration since the last action.
+    story: String,
+    judged: Option<Box<(Submission, Verdict)>>,
+}
+
+impl Student {
+    fn new(id: &str, number: usize) -> Self {
+        let (exercise, hesitation) = (Exercise::find(id).expect(id), [100, 20, 40][number % 3]);
+        let (homework, pacing, story, judged) = Default::default();
+        let mut student = Self { exercise, homework, hesitation, pacing, story, judged };
+        student.send(Request::Start { exercise: id.into(), student: format!("s{number}") });
+        student.send(Command::Play);
+        student
+    }
+
+    fn send(&mut self, request: impl Into<Request>) {
+        self.homework.request(request.into());
+        let mut idle = 0;
+        while idle < self.hesitation {
+            for response in self.homework.responses() {
+                match response {
+                    Response::Pacer(response) => self.pacing = response.pacing,
+                    Response::Judged(judged) => self.judged = judged,
+                    _ => {}
+                }
+            }
+            let sentence = self.pacing.sentence.as_deref().filter(|sentence| !self.story.ends_with(sentence));
+            self.story.extend(sentence);
+            idle += usize::from(self.pacing.is_resting || !self.homework.player().playback().playing);
+            self.homework.turn(Duration::from_millis(100), || false);
+        }
+    }
+
+    /// Follows a solution up to the verdict.
+    fn follow(&mut self, presses: &str) -> Option<Verdict> {
+        for press in presses.split("; ") {
+            match press.split_once(" until ") {
+                _ if self.judged.is_some() => break,
+                None => self.press(press),
+                Some((press, phrase)) => (0..20).for_each(|_| {
+                    if self.judged.is_none() && !self.story.contains(phrase) {
+                        self.press(press);
+                    }
+                }),
+            }
+        }
+        self.judged.as_ref().map(|judged| judged.1.clone())
+    }
+
+    fn press(&mut self, press: &str) {
+        let actions = match press.split(' ').collect::<Vec<_>>()[..] {
+            ["Wait"] => return self.send(Request::Wait),
+            ["Step"] => return self.send(Request::Step),
+            ["Pause"] => return self.send(Command::Pause),
+            ["Play"] => return self.send(Command::Play),
+            [client, "reads", "via", via] => vec![self.request(client, None, via)],
+            [client, "writes", value, "via", via] => vec![self.request(client, Some(value.into()), via)],
+            ["Heal", a, b] => [(a, b), (b, a)].map(|(a, b)| faults::link(&node(a), &node(b), false, 0)).into(),
+            [fate @ ("Delay" | "Release"), from, to] => {
+                let mut messages = self.homework.player().in_flight().into_iter();
+                let ends = [from, to].map(|name| quorate_core::view::Endpoint::Node(node(name)));
+                let message = messages.find(|it| it.kind.is_for_strong_keys() && [&it.from, &it.to] == ends.each_ref());
+                let fate = if fate == "Delay" { MessageFault::Hold } else { MessageFault::Release };
+                Vec::from_iter(message.and_then(|it| Some(Action::Message { sending: it.cause?, fate })))
+            }
+            ref words => {
+                let (label, targets) = words.split_at(words.partition_point(|word| word.len() > 1));
+                use Tool::{Crash, Cut, Elect, Heal, LoseDisk, Restart, Split};
+                let tools = [Crash, Cut, Elect, Heal, LoseDisk, Restart, Split];
+                let tool = tools.into_iter().find(|tool| tool.label() == label.join(" ")).expect(press);
+                let targets: Vec<_> = targets.iter().map(|name| node(name)).collect();
+                tool.actions(&targets, self.exercise.setting.nodes.into(), |_| false).expect(press)
+            }
+        };
+        self.story.clear();
+        self.send(pacing::Request::Act(actions));
+    }
+
+    fn request(&self, client: &str, value: Option<String>, via: &str) -> Action {
+        let (key, informed) = (self.exercise.key.clone(), false);
+        let strong = |operation| Action::Strong { client: client.into(), node: node(via), operation, retry: vec![] };
+        let eventual = |operation| ConsistencyOptions::default().request(client.into(), node(via), operation);
+        match (self.exercise.setting.strong, value) {
+            (true, None) => strong(StrongOperation::Get { key: key.to_string() }),
+            (true, Some(value)) => strong(StrongOperation::Put { key: key.to_string(), value, informed, ttl_ms: None }),
+            (false, None) => eventual(ClientOperation::Get { key }),
+            (false, Some(value)) => eventual(ClientOperation::Put { key, value, informed }),
+        }
+    }
+
+    /// Follows the reference solution. Its second part is repeated if a crash happened to keep unsynced data.
+    fn solve(mut self) -> Option<(Submission, Verdict)> {
+        let solutions: BTreeMap<String, Vec<String>> =
+            serde_json::from_str(include_str!("../../../tests/solutions.json")).expect("valid solutions");
+        let (first, retry) = solutions[&self.exercise.id].split_at(1);
+        first.iter().chain(retry.iter().cycle().take(8)).find_map(|presses| self.follow(presses));
+        self.judged.map(|judged| *judged)
+    }
+}
+
+#[test]
+fn the_reference_solutions_pass_for_every_student() {
+    let students = std::env::var("QUORATE_STUDENTS").map_or(3, |count| count.parse().expect("a number"));
+    for (Exercise { id, .. }, number) in Exercise::all().iter().flat_map(|it| (0..students).map(move |n| (it, n))) {
+        let verdict = Student::new(id, number).solve().map(|(_, verdict)| verdict);
+        assert!(matches!(verdict, Some(Verdict::Passed(_))), "{id}, student {number}: {verdict:?}");
+    }
+}
+
+#[test]
+fn an_empty_solution_fails_and_so_do_waiting_and_requests_without_faults() {
+    for Exercise { id, .. } in Exercise::all() {
+        let mut student = Student::new(id, 1);
+        for presses in ["Play", "Wait; Wait; Wait", "alice writes tea via A; Wait; bob reads via B"] {
+            assert_eq!(student.follow(presses), None, "{id}: {presses}");
+            let hash = student.homework.player().world().hash();
+            let submission = Submission { hash, ..student.homework.submission().expect("an attempt") };
+            assert_eq!(judge(&submission), Verdict::NoViolation, "{id}: {presses}");
+        }
+    }
+}
+
+#[test]
+fn wiping_all_disks_fails_and_can_be_undone() {
+    for (id, nodes) in [("early-ack", "A B C"), ("lost-hint", "A B C D E")] {
+        let mut student = Student::new(id, 0);
+        let verdict = student.follow(&format!("alice writes tea via A; Lose disk {nodes}"));
+        assert_eq!(verdict, Some(Verdict::AlsoWithoutBug), "{id}");
+        (0..3).for_each(|_| student.send(pacing::Request::Undo));
+        assert!(matches!(student.solve(), Some((_, Verdict::Passed(_)))), "{id}");
+    }
+}
+
+#[test]
+fn time_stands_still_until_the_student_acts_or_waits() {
+    let mut student = Student::new("stale-leader", 0);
+    student.follow("Partition A; alice writes tea via A");
+    let now = student.homework.player().world().now();
+    student.follow("Play; Play");
+    assert_eq!(student.homework.player().world().now(), now);
+    student.follow("Wait until failed");
+    assert!(student.story.contains("failed"), "{}", student.story);
+}
+
+#[test]
+fn a_changed_submission_fails_with_its_reason() {
+    let (solved, _) = Student::new("early-ack", 0).solve().expect("a verdict");
+    let check = |change: &dyn Fn(&mut Submission), reason: &str| {
+        let mut submission = solved.clone();
+        change(&mut submission);
+        assert!(judge(&submission).reason().contains(reason), "{reason}");
+    };
+    let request = |operation| ConsistencyOptions::default().request("bob".into(), node("A"), operation);
+    check(&|_| {}, "Alice’s write of “tea” was acknowledged, but no disk has it.");
+    check(&|it| it.student = "s1".into(), "student ID");
+    check(&|it| it.exercise = "other".into(), "no such exercise");
+    check(&|it| it.end = Time(u64::MAX), "at most");
+    check(&|it| it.steps = vec![it.steps[0].clone(); STEPS_MAX + 1], "at most");
+    check(&|it| it.steps[0].action = request(ClientOperation::Get { key: key(&"k".repeat(65)) }), "at most");
+    check(&|it| it.steps[0].at = Time(u64::MAX), "out of order");
+    check(&|it| it.steps[0].action = Action::Add, "adding a node");
+    check(&|it| it.steps[0].action = request(ClientOperation::Delete { key: key("k"), informed: true }), "not allow");
+}
+
+#[test]
+fn a_link_replays_its_run_and_its_messages_are_found_without_the_bug() {
+    let (solved, verdict) = Student::new("double-vote", 0).solve().expect("a verdict");
+    let mut viewer = Student::new("early-ack", 1);
+    viewer.send(Request::Replay(Submission::from_link(&solved.link()).expect("a valid link")));
+    assert_eq!(viewer.homework.player().world().hash(), solved.hash);
+    assert_eq!(viewer.judged.map(|judged| judged.1), Some(verdict));
+
+    let exercise = Exercise::find("double-vote").expect("an exercise");
+    let mut buggy = Replay::new(exercise, &solved, None);
+    let correct = Replay::new(exercise, &solved, Some(&buggy));
+    let is_vote = |kind: &_| matches!(kind, EventKind::Sent { message: quorate_core::event::MessageKind::Vote, .. });
+    buggy.events.iter_mut().for_each(|event| event.id.number += 1);
+    let [own, other] = [&buggy, &correct].map(|it| it.events.iter().find(|it| is_vote(&it.kind)).expect("a vote").id);
+    assert_eq!(correct.counterpart(&buggy, own), Some(other));
+}
