@@ -1,6 +1,6 @@
 //! Checks a demo file without a browser: `cargo run -p quorate-web --example demo -- FILE [DIRECTORY]`.
 //!
-//! Prints each step's sentence and facts, and every problem. With a directory, it also saves each step as SVG.
+//! Prints each step's sentence and facts, advice, and every problem. With a directory, it saves each step as SVG.
 
 use std::error::Error;
 use std::fs;
@@ -8,6 +8,7 @@ use std::path::Path;
 use std::rc::Rc;
 
 use quorate_web::playground::demo::file::Demo;
+use quorate_web::playground::demo::guidelines;
 use quorate_web::playground::demo::rehearsal::{self, Rehearsal, SCREENS};
 use quorate_web::render::draw_list::Token;
 use quorate_web::render::svg;
@@ -39,6 +40,7 @@ fn main() -> Result<(), Box<dyn Error>> {
             }
         }
     }
+    guidelines::advice(&demo)?.iter().for_each(|advice| println!("advice: {advice}"));
     let problems = rehearsal::problems(&demo)?;
     problems.iter().for_each(|problem| println!("{problem}"));
     if problems.is_empty() { Ok(()) } else { Err(format!("{} problems", problems.len()).into()) }

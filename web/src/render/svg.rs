@@ -7,18 +7,43 @@ use crate::render::draw_list::{Align, DrawList, Mark, Point, Shape, Style, Token
 
 /// The font stack, which falls back to the viewer's system font.
 const FONT: &str = "Inter, system-ui, sans-serif";
+/// The space that cropping leaves, in pixels.
+const MARGIN: f64 = 8.0;
 
 /// Returns the SVG document for an image of this size.
 #[must_use]
 pub fn write<'a>(list: &DrawList, (width, height): (f64, f64), colour: impl Fn(Token) -> &'a str) -> String {
-    let elements: String = list.marks.iter().map(|mark| element(mark, &colour)).collect();
+    let elements: String = list.marks.iter().map(|mark| element(mark, &|token| colour(token).into())).collect();
     format!(
         "<svg xmlns=\"http://www.w3.org/2000/svg\" width=\"{width}\" height=\"{height}\" viewBox=\"0 0 {width} {height}\" \
          font-family=\"{FONT}\">{elements}</svg>\n"
     )
 }
 
-fn element<'a>(Mark { shape, style }: &Mark, colour: &impl Fn(Token) -> &'a str) -> String {
+/// Returns an element for the page, which takes its colours from the theme. Empty space above and below is cropped.
+pub(crate) fn inline(list: &DrawList, (width, height): (f64, f64)) -> String {
+    let colour = |token: Token| format!("var({})", token.property());
+    let elements: String = list.marks.iter().map(|mark| element(mark, &colour)).collect();
+    let edges = || list.marks.iter().flat_map(vertical_extent);
+    let top = (edges().fold(height, f64::min) - MARGIN).max(0.0);
+    let bottom = (edges().fold(top, f64::max) + MARGIN).min(height);
+    format!(r#"<svg viewBox="0 {top:.0} {width} {:.0}" aria-hidden="true">{elements}</svg>"#, bottom - top)
+}
+
+fn vertical_extent(Mark { shape, style }: &Mark) -> Vec<f64> {
+    let around = |at: &Point, by: f64| vec![at.y - by - style.width / 2.0, at.y + by + style.width / 2.0];
+    match shape {
+        Shape::Line(from, to) | Shape::Rect(from, to) | Shape::Rounded(from, to, _) => vec![from.y, to.y],
+        Shape::Path(points) => points.iter().map(|at| at.y).collect(),
+        Shape::Arc { center, radius, .. } | Shape::Disc(center, radius) => around(center, *radius),
+        Shape::Text { at, size, .. } => vec![at.y - size, at.y + size / 4.0],
+        Shape::Hatched(..) | Shape::Cross(..) | Shape::Glyph(..) => {
+            compound::parts(shape, *style).iter().flat_map(vertical_extent).collect()
+        }
+    }
+}
+
+fn element(Mark { shape, style }: &Mark, colour: &dyn Fn(Token) -> String) -> String {
     let look = attributes(style, colour);
     let path = |path: String| format!(r#"<path d="{path}" {look}/>"#);
     match *shape {
@@ -53,8 +78,8 @@ fn element<'a>(Mark { shape, style }: &Mark, colour: &impl Fn(Token) -> &'a str)
 }
 
 /// Returns the presentation attributes of a style.
-fn attributes<'a>(style: &Style, colour: &impl Fn(Token) -> &'a str) -> String {
-    let mut look = format!(r#"fill="{}""#, style.fill.map_or("none", colour));
+fn attributes(style: &Style, colour: &dyn Fn(Token) -> String) -> String {
+    let mut look = format!(r#"fill="{}""#, style.fill.map_or_else(|| "none".into(), colour));
     if let Some(stroke) = style.stroke {
         look += &format!(r#" stroke="{}" stroke-width="{}""#, colour(stroke), style.width);
         if !style.dash.is_empty() {

@@ -20,7 +20,7 @@ use crate::views::catalog;
 /// The largest file, in bytes.
 const FILE_BYTES_MAX: usize = 256 * 1_024;
 /// The most steps in a demo.
-const STEPS_MAX: usize = 60;
+pub(super) const STEPS_MAX: usize = 60;
 /// The most instructions in a demo, with filler keys expanded.
 const INSTRUCTIONS_MAX: usize = 10_000;
 /// The URL parameters that are not controls.
@@ -151,8 +151,7 @@ impl Demo {
     pub fn scene(&self, index: usize, chosen: &Positions) -> Result<Scene, String> {
         let index = index.min(self.steps.len() - 1);
         let positions = self.positions(index, chosen);
-        let values = self.controls.iter().map(|(name, control)| (&**name, control.options[positions[name]].value()));
-        let values: BTreeMap<&str, Value> = values.collect();
+        let values = self.values(&positions);
         let filled = |json: &Value| {
             let mut json = json.clone();
             substitute(&mut json, &values);
@@ -164,9 +163,7 @@ impl Demo {
         let mut nodes = script.setting.nodes;
         for (number, json) in (1..).zip(&self.steps) {
             let located = |cause| format!("step {number}: {cause}");
-            let step: Step = typed(&filled(json)).map_err(located)?;
-            self.validate_step(&step).map_err(located)?;
-            step.question.iter().try_for_each(|question| question.validate(number == 1)).map_err(located)?;
+            let step = self.parse_step(&filled(json), number).map_err(located)?;
             let mut instructions = Vec::new();
             step.run.iter().try_for_each(|json| instruction::parse(json, &mut instructions)).map_err(located)?;
             for _ in instructions.iter().filter(|next| matches!(next, Instruction::Do(Action::Add | Action::AddApart)))
@@ -193,7 +190,36 @@ impl Demo {
         self.steps.get(index).is_some_and(|step| offers(step, control) && step["set"][control].is_null())
     }
 
-    fn positions(&self, index: usize, chosen: &Positions) -> Positions {
+    /// Returns every step, with its controls at their defaults.
+    pub(super) fn default_steps(&self) -> Result<Vec<Step>, String> {
+        (0..self.steps.len()).map(|index| self.default_step(index)).collect()
+    }
+
+    pub(super) fn question(&self, index: usize) -> Option<Question> {
+        self.steps.get(index).and_then(|_| self.default_step(index).ok()?.question)
+    }
+
+    /// Returns each `was` number with the index of its step.
+    pub(super) fn former_numbers(&self) -> Vec<(usize, usize)> {
+        let numbers = |index| match self.default_step(index).ok().and_then(|step| step.was) {
+            Some(FormerNumbers::One(number)) => vec![number],
+            Some(FormerNumbers::Several(numbers)) => numbers,
+            None => Vec::new(),
+        };
+        (0..self.steps.len()).flat_map(|index| numbers(index).into_iter().map(move |was| (was, index))).collect()
+    }
+
+    fn default_step(&self, index: usize) -> Result<Step, String> {
+        let mut json = self.steps[index].clone();
+        substitute(&mut json, &self.values(&self.positions(index, &Positions::new())));
+        self.parse_step(&json, index + 1).map_err(|cause| format!("step {}: {cause}", index + 1))
+    }
+
+    fn values(&self, positions: &Positions) -> BTreeMap<&str, Value> {
+        self.controls.iter().map(|(name, control)| (&**name, control.options[positions[name]].value())).collect()
+    }
+
+    pub(super) fn positions(&self, index: usize, chosen: &Positions) -> Positions {
         let step = &self.steps[index];
         let position = |name: &String, control: &Control| {
             let chosen = chosen.get(name).copied().filter(|at| offers(step, name) && *at < control.options.len());
@@ -223,7 +249,8 @@ impl Demo {
         }
     }
 
-    fn validate_step(&self, step: &Step) -> Result<(), String> {
+    fn parse_step(&self, json: &Value, number: usize) -> Result<Step, String> {
+        let step: Step = typed(json)?;
         let drawing = catalog::drawing(step.view)
             .ok_or("this view has no drawing; use ring, quorum, versions, merkle, gossip or raft")?;
         drawing.check_layers(step.show.iter().flatten())?;
@@ -234,8 +261,15 @@ impl Demo {
             let position = self.controls.get(name).and_then(|control| control.position_in_file(option));
             position.ok_or_else(|| format!("`set`: there is no control `{name}` with the option {option}"))?;
         }
-        let mut sentences = step.instead.iter().map(|variant| &variant.say).chain([&step.say]);
-        sentences.try_for_each(|text| sentence::validate_terms(text, &self.terms))
+        step.question.iter().try_for_each(|question| question.validate(number == 1))?;
+        step.sentences().try_for_each(|text| sentence::validate_terms(text, &self.terms))?;
+        Ok(step)
+    }
+}
+
+impl Step {
+    pub(super) fn sentences(&self) -> impl Iterator<Item = &String> {
+        self.instead.iter().map(|variant| &variant.say).chain([&self.say])
     }
 }
 
@@ -259,7 +293,8 @@ mod tests {
         "controls": {"n": {"label": "N", "options": [2, 3, 5], "default": 3},
                      "w": {"label": "W", "options": [1, 2, 3, 4], "at_most": "n"}},
         "steps": [{"view": "ring", "show": ["keys"], "run": [{"wait_ms": 5}], "say": "A **quorum**."},
-                  {"view": "ring", "controls": ["n", "w"], "set": {"w": 2}, "say": "Try it."}]}"#;
+                  {"view": "ring", "controls": ["n", "w"], "set": {"w": 2}, "say": "Try it.", "was": 1,
+                   "question": {"text": "?", "choices": ["a", "b"], "correct": 1, "explanation": "So."}}]}"#;
 
     #[test]
     fn a_choice_counts_only_in_steps_that_offer_its_control() {
@@ -296,6 +331,9 @@ mod tests {
             ("[\"n\", \"w\"]", "[\"r\"]", "step 2: there is no control `r`"),
             ("{\"w\": 2}", "{\"w\": 9}", "step 2: `set`: there is no control `w` with the option 9"),
             ("\"default\": 3", "\"default\": 4", "control `n`: `default` must be"),
+            ("\"a\", ", "", "step 2: `choices` must list 2 to 4"),
+            ("\"correct\": 1", "\"correct\": 2", "step 2: `correct` counts the choices from 0"),
+            ("\"was\": 1", "\"was\": -1", "step 2: `was` must be a step number"),
             ("[1, 2, 3, 4]", "[]", "control `w`: `options` is empty"),
         ] {
             let error = Demo::read(&FILE.replacen(good, bad, 1)).expect_err(bad);

@@ -21,7 +21,20 @@ pub(crate) struct PaperTask {
     pub(crate) solution: String,
 }
 
+/// The viewer's response to a question.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Prediction {
+    Pending,
+    Chosen(usize),
+    Skipped,
+}
+
 impl Question {
+    /// Returns the correct choice, without a full stop.
+    pub(super) fn answer(&self) -> &str {
+        self.choices[self.correct].trim_end_matches('.')
+    }
+
     pub(super) fn validate(&self, is_first_step: bool) -> Result<(), String> {
         if is_first_step {
             Err("a question is asked over the previous step's drawing; add a step before this one".into())

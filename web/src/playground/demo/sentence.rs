@@ -36,7 +36,7 @@ pub struct Phrase {
 /// Fails if it quotes a fact that the state does not have.
 pub fn phrases(text: &str, facts: &Facts, terms: &BTreeMap<String, String>) -> Result<Vec<Phrase>, String> {
     let phrase = |(index, part): (usize, &str)| {
-        let definition = definition(part, terms).filter(|_| index % 2 == 1).cloned();
+        let definition = entry(part, terms).filter(|_| index % 2 == 1).map(|(_, definition)| definition.clone());
         Ok(Phrase { text: fill(part, facts)?, definition })
     };
     text.split("**").enumerate().map(phrase).collect()
@@ -44,16 +44,16 @@ pub fn phrases(text: &str, facts: &Facts, terms: &BTreeMap<String, String>) -> R
 
 /// Checks that every term in a sentence has a definition.
 pub(super) fn validate_terms(text: &str, terms: &BTreeMap<String, String>) -> Result<(), String> {
-    match text.split("**").skip(1).step_by(2).find(|term| definition(term, terms).is_none()) {
+    match text.split("**").skip(1).step_by(2).find(|term| entry(term, terms).is_none()) {
         Some(term) => Err(format!("“{term}” is in bold, but has no definition; add it under `terms`")),
         None => Ok(()),
     }
 }
 
 /// Looks up a term, whatever its case, and also in the plural.
-fn definition<'a>(term: &str, terms: &'a BTreeMap<String, String>) -> Option<&'a String> {
+pub(super) fn entry<'a>(term: &str, terms: &'a BTreeMap<String, String>) -> Option<(&'a String, &'a String)> {
     let find = |wanted: &str| terms.iter().find(|(name, _)| name.eq_ignore_ascii_case(wanted));
-    find(term).or_else(|| find(term.strip_suffix('s')?)).map(|(_, definition)| definition)
+    find(term).or_else(|| find(term.strip_suffix('s')?))
 }
 
 fn fill(text: &str, facts: &Facts) -> Result<String, String> {

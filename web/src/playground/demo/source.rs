@@ -45,11 +45,15 @@ pub async fn load(source: &str) -> Result<Demo, String> {
     };
     Demo::read(&text).map_err(|cause| {
         if is_demo(&text) {
-            format!("This demo file is invalid: {cause}. Fix the file and open it again.")
+            invalid(&cause)
         } else {
             format!("This file is not a demo: {cause}. Runs, lessons and recordings open in the sandbox.")
         }
     })
+}
+
+pub(super) fn invalid(cause: &str) -> String {
+    format!("This demo file is invalid: {cause}. Fix the file and open it again.")
 }
 
 async fn download(path: &str) -> Result<String, String> {

@@ -1,4 +1,4 @@
-//! Demo URLs: `demo=quorums&step=5&r=1`. Every parameter after `step` is the value of a control.
+//! Demo URLs: `demo=quorums&step=5&r=1`. Other parameters are the values of controls, or `slide`: see `address`.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -36,6 +36,11 @@ impl DemoLink {
         let number = controls.remove("step").and_then(|number| number.parse::<usize>().ok());
         Some(Self { source, step: number.unwrap_or(1).saturating_sub(1), controls })
     }
+}
+
+/// Returns true if the fragment of a demo asks for its handout.
+pub(crate) fn is_handout(fragment: &str) -> bool {
+    fragment.split('&').any(|part| ["print", "print="].contains(&part))
 }
 
 impl fmt::Display for DemoLink {

@@ -12,8 +12,12 @@ use crate::views::menu::is_within;
 /// A command of the viewer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Input {
-    /// The next step.
+    /// The answer to the open question, or else the next step.
     Next,
+    /// The outcome of the next step, without stopping at a question. Slides count on one step a message.
+    NextOutcome,
+    /// The choice with this index, for the open question.
+    Predict(usize),
     /// The previous step.
     Back,
     /// The step with this index, or the summary if there is none.
@@ -44,6 +48,7 @@ impl Input {
             (_, "INPUT") | (" ", "BUTTON") => return None,
             ("ArrowRight" | "ArrowDown" | " ", _) => Self::Next,
             ("ArrowLeft" | "ArrowUp", _) => Self::Back,
+            ("1" | "2" | "3" | "4", _) => Self::Predict(index(key)?),
             ("Home", _) => Self::Step(0),
             ("End", _) => Self::Step(usize::MAX),
             _ => return None,
@@ -52,11 +57,21 @@ impl Input {
 
     fn of_message(line: &str) -> Option<Self> {
         match line.strip_prefix("quorate ")? {
-            "next" => Some(Self::Next),
+            "next" => Some(Self::NextOutcome),
+            "advance" => Some(Self::Next),
             "back" => Some(Self::Back),
-            other => Some(Self::Step(other.strip_prefix("step ")?.parse::<usize>().ok()?.saturating_sub(1))),
+            other => match other.split_once(' ')? {
+                ("step", number) => index(number).map(Self::Step),
+                ("choose", number) => index(number).map(Self::Predict),
+                _ => None,
+            },
         }
     }
+}
+
+/// Parses a number that counts from 1.
+fn index(number: &str) -> Option<usize> {
+    Some(number.parse::<usize>().ok()?.saturating_sub(1))
 }
 
 /// Returns the listeners that report the viewer's commands, until they are dropped.
@@ -101,6 +116,7 @@ mod tests {
             ("ArrowRight", "INPUT", None),
             ("PageDown", "INPUT", Some(Input::Next)),
             ("PageUp", "INPUT", Some(Input::Back)),
+            ("2", "BUTTON", Some(Input::Predict(1))),
             ("x", "BODY", None),
         ] {
             assert_eq!(Input::of_key(key, focused), input, "{key} on {focused}");

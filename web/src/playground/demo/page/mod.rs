@@ -14,13 +14,18 @@ use self::input::Input;
 use self::parts::Exits;
 use super::control::Positions;
 use super::file::Demo;
+use super::presenter::Caption;
+use super::question::{Prediction, Question};
+use super::sentence::Phrase;
 use super::session::{Session, SessionMsg};
-use super::source;
 use super::url::DemoLink;
+use super::{address, source};
 use crate::components::story;
 use crate::model::pacing::Request;
 use crate::platform::browser::{is_embedded, media_matches, post_to_parent, show_address, toggle_theme};
 use crate::playground::frame::Frame;
+use crate::playground::progress;
+use crate::playground::syllabus::Kind;
 use crate::views::common::msg::ViewMsg;
 
 /// The properties of the page. A link to another demo needs a new component.
@@ -55,6 +60,10 @@ pub struct DemoPage {
     /// The index of the step; the summary follows the last one.
     step: usize,
     chosen: Positions,
+    /// The step's question. While it is pending, the previous step is drawn.
+    question: Option<(Question, Prediction)>,
+    /// The question that belongs to the drawing on display, which lags while a step is being prepared.
+    shown_question: Option<(Question, Prediction)>,
     /// Set if the viewer has moved on while a step was being prepared, with whether to animate. Requests are merged in
     /// this way so that dragging a slider builds no backlog.
     pending: Option<bool>,
@@ -91,6 +100,7 @@ impl Component for DemoPage {
             Msg::Input(input) => self.handle_input(context, input),
             Msg::Choose((name, position)) => {
                 self.chosen.insert(name, position);
+                self.question = None;
                 self.present(context, false);
             }
             Msg::Term(index) => self.open_term = Some(index).filter(|_| self.open_term != Some(index)),
@@ -101,7 +111,8 @@ impl Component for DemoPage {
     fn view(&self, context: &Context<Self>) -> Html {
         let on_input = context.link().callback(Msg::Input);
         let session = self.demo.as_ref().map(|(_, session)| session);
-        let exits = Exits { sandbox: session.and_then(Session::sandbox_fragment), is_embedded: is_embedded() };
+        let handout = format!("{}&print", DemoLink::to(&context.props().link.source));
+        let exits = Exits { handout, sandbox: session.and_then(Session::sandbox_fragment), is_embedded: is_embedded() };
         let title = self.demo.as_ref().map_or("Demo", |(demo, _)| &demo.title).to_owned();
         let notice = |role: &'static str, text: &str| {
             [html! { <p class="demo-notice" {role}>{text}</p> }, html! {}, html! {}, html! {}]
@@ -117,7 +128,7 @@ impl Component for DemoPage {
             (None, _) => ("starting", notice("status", "Starting the cluster …")),
         };
         html! {
-            <div class="frame demo" data-state={state} data-step={(self.step + 1).to_string()}>
+            <div class="frame demo" data-state={state} data-step={(self.step + 1).to_string()} data-asking={self.is_asking().then_some("")}>
                 <Frame {title} header={parts::header(&exits, &on_input)} on_theme={on_input.reform(|()| Input::Theme)}
                     {controls} {sentence} {navigation}>{stage}</Frame>
             </div>
@@ -134,7 +145,7 @@ impl DemoPage {
         let fork = presenter.is_forked().then(|| session.playback_buttons());
         let navigation = parts::navigation(self.step, count, takes_time, fork, &link.callback(Msg::Input));
         if self.step == count {
-            let sentence = html! { <p class="sentence demo-sentence">{"Now break the same cluster yourself, or try a lesson."}</p> };
+            let sentence = html! { <p class="sentence demo-sentence">{"Go on with the course, or break the same cluster yourself."}</p> };
             return [parts::summary(demo, &context.props().link.source, exits), html! {}, sentence, navigation];
         }
         let stage = html! {<>
@@ -151,15 +162,41 @@ impl DemoPage {
             let hint = html! { <p class="demo-hint">{"This is your own run. Back or Next returns to the demo."}</p> };
             return [stage, hint, sentence, navigation];
         }
+        let caption = match &self.shown_question {
+            Some((question, Prediction::Pending)) => {
+                &Caption { phrases: vec![Phrase { text: question.text.clone(), definition: None }], problem: None }
+            }
+            _ => presenter.caption(),
+        };
+        let sentence = parts::sentence(caption, self.open_term, &link.callback(Msg::Term));
+        [stage, self.view_controls(context, demo, session), sentence, navigation]
+    }
+
+    /// Renders what the viewer can do in this step.
+    fn view_controls(&self, context: &Context<Self>, demo: &Demo, session: &Session) -> Html {
+        let link = context.link();
+        let scene = session.presenter.scene().filter(|_| !self.is_asking());
+        let task = scene.and_then(|scene| scene.step.task.as_ref());
+        let controls = scene.filter(|scene| !scene.step.controls.is_empty());
         // Some steps draw no node or client to act on, but a fork draws them all.
         let onclick = link.callback(|_| Msg::Session(SessionMsg::View(ViewMsg::Do(Vec::new()))));
-        let controls = match presenter.scene().filter(|scene| !scene.step.controls.is_empty()) {
-            Some(scene) => parts::controls(demo, scene, &link.callback(Msg::Choose)),
-            None => {
-                html! { <p class="demo-hint">{"Touch anything in the drawing, or "}<button {onclick}>{"take over from here"}</button></p> }
+        html! {<>
+            <div class="demo-prompt" aria-live="polite">
+                if let Some((question, prediction)) = &self.shown_question {
+                    {parts::prediction(question, *prediction, &link.callback(Msg::Input))}
+                }
+                if let Some(task) = task { <p class="demo-task">{task}</p> }
+            </div>
+            if let Some(scene) = controls {
+                {parts::controls(demo, scene, &link.callback(Msg::Choose))}
+            } else if task.is_none() && self.shown_question.is_none() {
+                <p class="demo-hint">{"Touch anything in the drawing, or "}<button {onclick}>{"take over from here"}</button></p>
             }
-        };
-        [stage, controls, parts::sentence(presenter.caption(), self.open_term, &link.callback(Msg::Term)), navigation]
+        </>}
+    }
+
+    const fn is_asking(&self) -> bool {
+        matches!(self.question, Some((_, Prediction::Pending)))
     }
 
     fn is_forked(&self) -> bool {
@@ -171,16 +208,28 @@ impl DemoPage {
         let link = &context.props().link;
         let position =
             |(name, label): (&String, &String)| Some((name.clone(), demo.controls.get(name)?.position_of(label)?));
-        (self.step, self.chosen) =
-            (link.step.min(demo.step_count()), link.controls.iter().filter_map(position).collect());
+        let (step, asks) = address::resolve(demo, link);
+        (self.step, self.chosen) = (step, link.controls.iter().filter_map(position).collect());
+        let prediction = if asks { Prediction::Pending } else { Prediction::Skipped };
+        // An answer holds for the default controls only.
+        self.question = demo.question(step).filter(|_| self.chosen.is_empty()).map(|question| (question, prediction));
         self.present(context, false);
     }
 
     fn handle_input(&mut self, context: &Context<Self>, input: Input) {
         match input {
-            Input::Next => self.go_to(context, self.step + 1),
-            Input::Back => self.go_to(context, self.step.saturating_sub(usize::from(!self.is_forked()))),
-            Input::Step(step) => self.go_to(context, step),
+            Input::Next if self.is_asking() => self.reveal(context, Prediction::Skipped),
+            Input::Next => self.go_to(context, self.step + 1, Prediction::Pending),
+            Input::NextOutcome => self.go_to(context, self.step + 1, Prediction::Skipped),
+            Input::Predict(index) => {
+                let exists = self.question.as_ref().is_some_and(|(question, _)| index < question.choices.len());
+                if exists && self.is_asking() && !self.is_forked() {
+                    self.reveal(context, Prediction::Chosen(index));
+                }
+            }
+            Input::Back if self.is_forked() => self.present(context, false),
+            Input::Back => self.go_to(context, self.step.saturating_sub(1), Prediction::Skipped),
+            Input::Step(step) => self.go_to(context, step, Prediction::Skipped),
             Input::Replay => self.present(context, true),
             Input::FullScreen if document().fullscreen_element().is_some() => document().exit_fullscreen(),
             Input::FullScreen => drop(document().document_element().map(|root| root.request_fullscreen())),
@@ -196,42 +245,55 @@ impl DemoPage {
         }
     }
 
-    fn go_to(&mut self, context: &Context<Self>, step: usize) {
+    /// Closes the question, and plays its step.
+    fn reveal(&mut self, context: &Context<Self>, prediction: Prediction) {
+        self.question = self.question.take().map(|(question, _)| (question, prediction));
+        self.present(context, !media_matches("(prefers-reduced-motion: reduce)"));
+    }
+
+    fn go_to(&mut self, context: &Context<Self>, step: usize, prediction: Prediction) {
         let Some((demo, _)) = &self.demo else { return };
         let (step, count) = (step.min(demo.step_count()), demo.step_count());
-        if step == self.step && !self.is_forked() {
+        if step == self.step && !self.is_forked() && !self.is_asking() {
             return;
         }
         // A choice lasts for as long as the steps offer its control.
         if step != self.step && step.min(self.step) < count - 1 || step.abs_diff(self.step) > 1 {
             self.chosen.retain(|name, _| demo.continues(step, name));
         }
-        let is_next = step == self.step + 1 && step < count;
+        self.question = demo.question(step).map(|question| (question, prediction));
+        if self.question.is_some() {
+            self.chosen.clear();
+        }
+        let is_next = step == self.step + 1 && step < count && !self.is_asking();
         self.step = step;
         self.present(context, is_next && !media_matches("(prefers-reduced-motion: reduce)"));
     }
 
     /// Shows the current step with the chosen controls, and puts both into the address.
     fn present(&mut self, context: &Context<Self>, animate: bool) {
+        let (drawn, id) = (self.step - usize::from(self.is_asking()), &context.props().link.source);
         let Some((demo, session)) = &mut self.demo else { return };
         self.open_term = None;
         if session.presenter.is_preparing() {
             self.pending = Some(animate);
             return;
         }
-        let (result, presenter) = (session.go(self.step, &self.chosen, animate), &session.presenter);
+        let (result, presenter) = (session.go(drawn, &self.chosen, animate), &session.presenter);
         let shown = presenter.scene().filter(|_| result.is_ok()).map(|scene| &scene.positions);
         let label = |name: &String| Some((name.clone(), demo.controls[name].options[shown?[name]].label()));
         let offered = presenter.scene().iter().flat_map(|scene| &scene.step.controls).collect::<Vec<_>>();
         let controls = self.chosen.keys().filter(|name| offered.contains(name)).filter_map(label).collect();
-        show_address(&DemoLink { source: context.props().link.source.clone(), step: self.step, controls }.to_string());
+        show_address(&address::fragment(demo, &DemoLink { source: id.clone(), step: self.step, controls }));
+        if self.step == demo.step_count() {
+            progress::complete(Kind::Demo, id);
+        }
         if is_embedded() {
             let (number, count) = (self.step + 1, demo.step_count());
             let position = if number > count { "end".into() } else { format!("step {number} of {count}") };
             post_to_parent(&format!("quorate {position}"));
         }
-        self.failure =
-            result.err().map(|cause| format!("This demo file is invalid: {cause}. Fix the file and open it again."));
+        self.failure = result.err().map(|cause| source::invalid(&cause));
     }
 
     fn update_session(&mut self, context: &Context<Self>, msg: SessionMsg) -> bool {
@@ -242,6 +304,8 @@ impl DemoPage {
         let is_undone = could_undo && !session.shown.model.borrow().pacing.can_undo;
         if let Some(animate) = self.pending.take_if(|_| has_changed).or_else(|| is_undone.then_some(false)) {
             self.present(context, animate);
+        } else if has_changed {
+            self.shown_question.clone_from(&self.question);
         }
         has_changed
     }

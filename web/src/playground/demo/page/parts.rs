@@ -8,6 +8,7 @@ use crate::playground::demo::catalog;
 use crate::playground::demo::control::Control;
 use crate::playground::demo::file::{Demo, Scene};
 use crate::playground::demo::presenter::Caption;
+use crate::playground::demo::question::{Prediction, Question};
 use crate::playground::demo::sentence::Phrase;
 use crate::playground::demo::url::DemoLink;
 use crate::playground::lesson::catalog as lessons;
@@ -17,6 +18,8 @@ use crate::playground::lesson::url::LessonLink;
 pub(super) struct Exits {
     /// The fragment of the sandbox with the cluster on display; `None` until there is one.
     pub(super) sandbox: Option<String>,
+    /// The fragment of the handout.
+    pub(super) handout: String,
     /// True in slides, where links open a new tab.
     pub(super) is_embedded: bool,
 }
@@ -31,6 +34,7 @@ impl Exits {
 
 pub(super) fn header(exits: &Exits, on_input: &Callback<Input>) -> Html {
     html! {<>
+        {exits.link("button quiet demo-handout", &exits.handout, html! { "Handout" })}
         {exits.sandbox.as_ref().map(|run| exits.link("button quiet", run, html! { "Open in sandbox" }))}
         <button class="button quiet full-screen" onclick={on_input.reform(|_| Input::FullScreen)} title="Full screen (f)">{"Full screen"}</button>
     </>}
@@ -69,6 +73,26 @@ fn buttons(control: &Control, position: usize, on_position: &Callback<usize>) ->
                 <button aria-pressed={(index == position).to_string()} onclick={on_position.reform(move |_| index)}>{option.label()}</button>
             }
         </div>
+    }
+}
+
+/// Renders the choices of an open question, or else the verdict.
+pub(super) fn prediction(question: &Question, prediction: Prediction, on_input: &Callback<Input>) -> Html {
+    let (class, verdict) = match prediction {
+        Prediction::Chosen(index) if index == question.correct => ("correct", "Correct.".to_owned()),
+        Prediction::Chosen(_) => ("incorrect", format!("Not quite. The answer is “{}”.", question.answer())),
+        Prediction::Pending | Prediction::Skipped => ("", format!("The answer is “{}”.", question.answer())),
+    };
+    html! {
+        if prediction == Prediction::Pending {
+            <div class="demo-choices" role="group" aria-label="Your prediction">
+                for (index, choice) in question.choices.iter().enumerate() {
+                    <button onclick={on_input.reform(move |_| Input::Predict(index))}><kbd>{index + 1}</kbd>{" "}{choice}</button>
+                }
+            </div>
+        } else {
+            <p class={classes!("demo-verdict", class)}><b>{verdict}</b>{" "}{&question.explanation}</p>
+        }
     }
 }
 
@@ -134,13 +158,14 @@ pub(super) fn summary(demo: &Demo, source: &str, exits: &Exits) -> Html {
             <section>
                 <h2>{"What next"}</h2>
                 <ul>
+                    if let Some((id, next)) = catalog::after(source) {
+                        {card(&DemoLink::to(id).to_string(), "Next demo", &next.title)}
+                    }
                     {exits.sandbox.as_ref().map(|run| card(run, "Sandbox", "Keep going with this cluster"))}
                     for lesson in lessons {
                         {card(&LessonLink::to(lesson.id).to_string(), &format!("Lesson · {} min", lesson.minutes), lesson.title)}
                     }
-                    if let Some((id, next)) = catalog::after(source) {
-                        {card(&DemoLink::to(id).to_string(), "Next demo", &next.title)}
-                    }
+                    {card(&exits.handout, "Handout", "Read or print this demo")}
                 </ul>
             </section>
             if !demo.terms.is_empty() {
