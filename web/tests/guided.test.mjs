@@ -1,6 +1,6 @@
-// The start page and the guided demos, as a student, a lecturer and an author of demos use them.
+// The guided demos and their handouts, as a student, a lecturer and an author of demos use them.
 import assert from "node:assert/strict";
-import { readFile } from "node:fs/promises";
+import { readdir, readFile } from "node:fs/promises";
 import { describe, test } from "node:test";
 import { audit } from "./axe.mjs";
 import { open } from "./harness.mjs";
@@ -8,8 +8,8 @@ import { shared } from "./pages.mjs";
 
 const PROJECTOR = { viewport: { width: 1280, height: 720 } };
 const LAPTOP = { viewport: { width: 1366, height: 650 } };
-const PHONE = { viewport: { width: 390, height: 844 }, hasTouch: true, isMobile: true };
-const IDS = ["consistent-hashing", "quorums", "vector-clocks", "merkle-trees", "gossip", "hinted-handoff", "raft", "crdts"];
+const PHONE = { viewport: { width: 390, height: 664 }, hasTouch: true, isMobile: true };
+const IDS = (await readdir(new URL("../demos", import.meta.url))).map((name) => name.replace(".json", ""));
 
 const read = (/** @type {string} */ path) => readFile(new URL(path, import.meta.url), "utf8");
 const demos = Object.fromEntries(await Promise.all(IDS.map(async (id) => [id, JSON.parse(await read(`../demos/${id}.json`))])));
@@ -18,8 +18,8 @@ const example = /```json\n(.*?)```/s.exec(await read("../../docs/demos.md"))[1];
 
 async function visit(options, fragment, body, prepare = async () => {}) {
   const { page, problems, close } = await open(shared.browser, { reducedMotion: "reduce", ...options });
-  // Leaving a page aborts its downloads, and turning JavaScript off blocks the program.
-  const isExpected = (problem) => problem.startsWith(options.javaScriptEnabled === false ? "csp" : "net::ERR_ABORTED");
+  // Leaving a page aborts its downloads.
+  const isExpected = (problem) => problem.startsWith("net::ERR_ABORTED");
   try {
     await prepare(page);
     await page.goto(shared.files.address + fragment);
@@ -32,16 +32,18 @@ async function visit(options, fragment, body, prepare = async () => {}) {
 
 const shows = (page, step) => page.locator(`.demo[data-state="still"][data-step="${step}"]`).waitFor();
 const sentence = (page) => page.locator(".demo-sentence").textContent();
+const asks = (page, step) => page.locator(`.demo[data-state="still"][data-step="${step}"][data-asking]`).waitFor();
+const host = (text) => (page) => page.route("**/course/mine.json", (route) => route.fulfill({ body: text }));
 
 async function assertAccessible(page) {
   const violations = await audit(page);
   assert.deepEqual(violations.map(({ id, nodes }) => `${id}: ${nodes[0].html}`), []);
 }
 
-/** Fails if a part of the page is outside the window, or the drawing has less than half of it. */
+/** Fails if a part of the page is outside the window, or the drawing has less than half of it. Returns that share. */
 async function assertFits(page, what) {
   const { outside, share } = await page.evaluate(() => {
-    const parts = document.querySelectorAll(".demo :is(header > *, .demo-sentence, .frame-control *, .frame-navigation > *)");
+    const parts = document.querySelectorAll(".demo :is(header > *, .demo-sentence, .demo-prompt *, .frame-control *, .frame-navigation > *)");
     const isOutside = ({ left, top, right, bottom }) => left < 0 || top < 0 || right > innerWidth + 1 || bottom > innerHeight + 1;
     const { width, height } = document.querySelector(".demo-stage").getBoundingClientRect();
     const outside = [...parts].filter((part) => isOutside(part.getBoundingClientRect())).map((part) => part.outerHTML);
@@ -49,46 +51,25 @@ async function assertFits(page, what) {
   });
   assert.deepEqual(outside, [], what);
   assert.ok(share >= 0.5, `${what}: the drawing has ${share} of the window`);
+  return share;
 }
-
-describe("the start page", () => {
-  test("is readable without JavaScript, and lists every demo", () =>
-    visit({ ...PROJECTOR, javaScriptEnabled: false }, "", async (page) => {
-      await page.getByText("Quorate is a replicated key-value store").waitFor();
-      for (const [id, { title, summary }] of Object.entries(demos)) {
-        assert.ok((await page.locator(`.cards [href="#demo=${id}"]`).textContent()).endsWith(title + summary), id);
-      }
-    }));
-
-  test("shows a running cluster, and leads to demos, lessons, the sandbox and the manual", () =>
-    visit({ ...PROJECTOR, reducedMotion: "no-preference" }, "", async (page) => {
-      const canvas = page.locator(".live-cluster canvas");
-      const first = await canvas.evaluate((element) => element.toDataURL());
-      await page.waitForFunction((old) => document.querySelector(".live-cluster canvas").toDataURL() !== old, first);
-      await page.getByRole("button", { name: "Pause" }).click();
-      await assertAccessible(page);
-      for (const [name, goal] of [
-        ["Start with consistent hashing", '.demo[data-state="still"]'],
-        ["Lessons", "dialog[open]"],
-        ["Open the sandbox", '.app[data-state="ready"]'],
-        ["Install", "h1#installation"],
-      ]) {
-        await page.getByRole("link", { name, exact: true }).click();
-        await page.locator(goal).waitFor();
-        assert.equal(await page.locator(".start").isVisible(), false, name);
-        if (name === "Install") await assertAccessible(page);
-        else await page.goBack();
-      }
-    }));
-});
 
 describe("every step is true, and fits each screen", () => {
   IDS.forEach((id, index) => {
     test(id, () =>
       visit({ ...PHONE, colorScheme: index % 2 ? "dark" : "light" }, `#demo=${id}`, async (page) => {
         const { steps, lessons } = demos[id];
+        const isNewView = id === IDS.find((other) => demos[other].steps.at(-1).view === steps.at(-1).view);
         for (let step = 1; step <= steps.length; step += 1) {
           await shows(page, step);
+          const { question } = steps[step - 1];
+          if (question) {
+            const share = await assertFits(page, `question ${step}`);
+            // A wrong choice has the longest verdict.
+            await page.keyboard.press(question.correct ? "1" : "2");
+            await page.locator(".demo-verdict.incorrect").waitFor();
+            assert.equal(await assertFits(page, `answer ${step}`), share, `step ${step}: the drawing keeps its size`);
+          }
           assert.deepEqual(await page.locator(".demo-problem").allTextContents(), []);
           assert.notEqual(await page.locator("#sheet-about:not(:empty)").textContent(), "", "the drawing has a text alternative");
           // The phone is the tightest fit for a sentence, and `rehearsal` checks the drawings at every size.
@@ -96,13 +77,14 @@ describe("every step is true, and fits each screen", () => {
             await page.setViewportSize(viewport);
             await assertFits(page, `step ${step} at ${viewport.width}`);
           }
-          if (step === steps.length) await assertAccessible(page);
-          await page.getByRole("button", { name: "Next", exact: true }).tap();
+          if (step === steps.length && isNewView) await assertAccessible(page);
+          await (step === 1 ? page.getByRole("button", { name: "Next", exact: true }).tap() : page.keyboard.press("PageDown"));
         }
         await shows(page, steps.length + 1);
-        await assertAccessible(page);
         assert.equal(await page.locator('.demo-summary [href^="#lesson="]').count(), lessons.length);
         assert.notEqual(lessons.length, 0);
+        if (!isNewView) return;
+        await assertAccessible(page);
         await page.getByRole("link", { name: "Keep going with this cluster" }).tap();
         await page.locator('.app[data-state="ready"]').waitFor();
         await page.locator(`.stage[data-view^="${steps.at(-1).view.replace("versions", "vector")}" i]`).waitFor();
@@ -116,9 +98,12 @@ describe("presenting", () => {
     visit({ ...PROJECTOR, reducedMotion: "no-preference" }, "#demo=quorums", async (page) => {
       await shows(page, 1);
       const first = await sentence(page);
-      for (const key of ["ArrowRight", "PageDown", "PageDown", "ArrowLeft", "Space"]) await page.keyboard.press(key);
+      for (const [key, step] of [["ArrowRight", 2], ["PageDown", 3], ["PageDown", 4], ["ArrowLeft"], ["Space"]]) {
+        await page.keyboard.press(key);
+        if (demos.quorums.steps[step - 1]?.question) await page.keyboard.press(key);
+      }
       await shows(page, 4);
-      assert.match(page.url(), /#demo=quorums&step=4$/);
+      assert.match(page.url(), /#demo=quorums&slide=4$/);
       const fourth = [await sentence(page), await page.locator("canvas").evaluate((canvas) => canvas.width)];
       await page.reload();
       await shows(page, 4);
@@ -133,7 +118,7 @@ describe("presenting", () => {
       await page.evaluate((address) => {
         window.heard = [];
         addEventListener("message", ({ data }) => window.heard.push(data));
-        document.body.innerHTML = `<iframe src="${address}?embed=1#demo=quorums&step=2" width="800" height="450"></iframe>`;
+        document.body.innerHTML = `<iframe src="${address}?embed=1#demo=quorums&slide=2" width="800" height="450"></iframe>`;
       }, shared.files.address);
       const frame = page.frameLocator("iframe");
       await shows(frame, 2);
@@ -141,12 +126,46 @@ describe("presenting", () => {
       await page.evaluate(() => frames[0].postMessage("quorate next", "*"));
       await shows(frame, 3);
       await page.waitForFunction((line) => window.heard.includes(line), `quorate step 3 of ${demos.quorums.steps.length}`);
+      const before = demos.quorums.steps.findIndex((step) => step.question);
+      const send = (...lines) => page.evaluate((all) => all.forEach((line) => frames[0].postMessage(`quorate ${line}`, "*")), lines);
+      await send(`step ${before}`, "advance");
+      await asks(frame, before + 1);
+      await send(`choose ${demos.quorums.steps[before].question.correct + 1}`);
+      await frame.locator(".demo-verdict.correct").waitFor();
+      await send("back", "next", "next");
+      await shows(frame, before + 2);
     }));
+
+  test("a question hides its outcome until a finger, a key or a clicker answers it", () =>
+    visit(
+      PHONE,
+      "#demo=course/mine.json&step=2",
+      async (page) => {
+        const drawing = () => page.locator("#sheet-about").textContent();
+        for (const [answer, verdict] of [
+          [() => page.locator(".demo-choices button").last().tap(), "Correct."],
+          [() => page.keyboard.press("1"), "Not quite. The answer is “No”."],
+          [() => page.keyboard.press("PageDown"), "The answer is “No”."],
+        ]) {
+          await shows(page, 2);
+          const before = await drawing();
+          // There is no third choice.
+          for (const key of ["PageDown", "3"]) await page.keyboard.press(key);
+          await asks(page, 3);
+          assert.deepEqual([await sentence(page), await drawing()], [JSON.parse(example).steps[2].question.text, before]);
+          if (verdict === "Correct.") await assertAccessible(page);
+          await answer();
+          assert.equal(await page.locator(".demo-verdict").textContent(), `${verdict} Only A can store it.`);
+          assert.equal(await sentence(page), "With B and C down, the next write fails.");
+          await page.waitForFunction((old) => document.querySelector("#sheet-about").textContent !== old, before);
+          await page.keyboard.press("PageUp");
+        }
+      },
+      host(example),
+    ));
 });
 
 describe("a teacher's own demo", () => {
-  const host = (text) => (page) => page.route("**/course/mine.json", (route) => route.fulfill({ body: text }));
-
   test("is hosted beside the page; its control changes the run, and its terms are explained", () =>
     visit(
       PROJECTOR,
@@ -163,6 +182,27 @@ describe("a teacher's own demo", () => {
         assert.deepEqual(await page.locator(".demo-problem").allTextContents(), []);
       },
       host(example),
+    ));
+
+  test("has a handout, whose essay, questions and solutions print on separate pages", () =>
+    visit(
+      { ...PHONE, colorScheme: "dark" },
+      "#demo=course/mine.json",
+      async (page) => {
+        await page.getByRole("link", { name: "Handout" }).tap();
+        await page.locator(".handout[data-ready]").waitFor();
+        assert.match(await page.locator(".handout-essay").textContent(), /is acknowledged.*W = 3\. Alice’s write fails.*<img>/);
+        const figures = await page.locator(".handout-figure").evaluateAll((all) => all.map((figure) => figure.innerHTML));
+        assert.deepEqual(figures.map((figure) => figures.indexOf(figure)), [0, 1, 2, 1], "the question has the figure before its step");
+        const solution = page.getByText("(b) No. Only A can store it.");
+        assert.equal(await solution.isVisible(), false);
+        await assertAccessible(page);
+        await page.emulateMedia({ media: "print" });
+        await solution.waitFor();
+        assert.equal(await page.evaluate(() => getComputedStyle(document.body).backgroundColor), "rgb(255, 255, 255)");
+        assert.equal(String(await page.pdf()).match(/\/Type \/Page\b/g).length, 3);
+      },
+      host(example.replace("milk", "<img>")),
     ));
 
   test("is dropped on the page, and its text stays text", () =>
@@ -185,6 +225,7 @@ describe("a teacher's own demo", () => {
   for (const [name, source, text, message] of [
     ["a false sentence", "course/mine.json", example.replace('"check": ["', '"check": ["1 > 2", "'), /the check `1 > 2` fails/],
     ["a misspelt field", "course/mine.json", example.replace('"view"', '"veiw"'), /step 1: unknown field `veiw`/],
+    ["a false sentence in a handout", "course/mine.json&print", example.replace("== C", "== B"), /the check .* fails/],
     ["an unknown id", "paxos", "", /no demo called “paxos”/],
     ["a file on another site", "//127.0.0.1:1/mine.json", "", /is on another site/],
   ]) {

@@ -10,9 +10,11 @@ use yew::prelude::*;
 
 use self::live_cluster::LiveCluster;
 use super::app::App;
+use super::demo::address::redirect;
+use super::demo::handout::Handout;
 use super::demo::page::DemoPage;
 use super::demo::source;
-use super::demo::url::DemoLink;
+use super::demo::url::{DemoLink, is_handout};
 use crate::platform::browser::{address, is_embedded, read};
 
 /// The page that an address leads to. `boot.js` has the same rule for the start page.
@@ -20,6 +22,7 @@ use crate::platform::browser::{address, is_embedded, read};
 enum Route {
     Start,
     Demo(DemoLink),
+    Handout(String),
     /// The sandbox, with any run or lesson that the address names.
     Sandbox,
 }
@@ -27,7 +30,8 @@ enum Route {
 impl Route {
     fn of(fragment: &str, is_embedded: bool) -> Self {
         match DemoLink::read(fragment) {
-            Some(link) => Self::Demo(link),
+            Some(link) if is_handout(fragment) => Self::Handout(redirect(&link).source),
+            Some(link) => Self::Demo(redirect(&link)),
             None if !is_embedded && ["", "#demos"].contains(&fragment) => Self::Start,
             None => Self::Sandbox,
         }
@@ -96,6 +100,7 @@ impl Component for Site {
                 .get_element_by_id("live-cluster")
                 .map(|host| create_portal(html! { <LiveCluster /> }, host))
                 .unwrap_or_default(),
+            Route::Handout(source) => html! { <Handout key={source.as_str()} source={source.clone()} /> },
             Route::Demo(link) => html! {
                 <DemoPage key={format!("{} {}", link.source, self.files)} link={link.clone()} navigations={self.navigations} />
             },
@@ -122,7 +127,8 @@ mod tests {
             ("#lesson=old-news", false, Route::Sandbox),
             ("#seed=42&at=100", false, Route::Sandbox),
             ("#3AQEAAA", false, Route::Sandbox),
-            ("#demo=raft", true, Route::Demo(DemoLink::to("raft"))),
+            ("#demo=raft", true, Route::Demo(DemoLink::to("raft-elections"))),
+            ("#demo=cap&print", false, Route::Handout("cap".into())),
         ] {
             assert_eq!(Route::of(fragment, is_embedded), route, "{fragment}");
         }
