@@ -13,9 +13,14 @@ use crate::platform::browser::is_present;
 /// handles a key itself must prevent the default in its callback. Doing so in a component message may be too late,
 /// because the browser keeps dispatching while the UI renders.
 pub fn on_shortcut(then: impl Fn(Shortcut) + 'static) -> EventListener {
+    on_shortcut_if(|_| true, then)
+}
+
+/// Like [`on_shortcut`], but leaves the keys of unused shortcuts to the browser.
+pub(crate) fn on_shortcut_if(is_used: fn(Shortcut) -> bool, then: impl Fn(Shortcut) + 'static) -> EventListener {
     let options = EventListenerOptions::enable_prevent_default();
     EventListener::new_with_options(&document(), "keydown", options, move |event| {
-        if let Some(shortcut) = event.dyn_ref::<KeyboardEvent>().and_then(shortcut_of) {
+        if let Some(shortcut) = event.dyn_ref::<KeyboardEvent>().and_then(shortcut_of).filter(|it| is_used(*it)) {
             event.prevent_default();
             if shortcut != Shortcut::Escape || !menu::close(true) {
                 then(shortcut);

@@ -34,6 +34,8 @@ pub struct Focus {
     pub traffic: Option<Vec<Traffic>>,
     /// The tools of a lesson; `None` allows every action.
     pub tools: Option<Vec<LessonTool>>,
+    /// True if messages may be dropped and delayed, whatever the tools.
+    pub allows_messages: bool,
     /// True if a lesson's clients use strong keys.
     pub is_strong: bool,
 }
@@ -42,7 +44,8 @@ impl Focus {
     /// Describes the first of these actions that the lesson does not allow. A control for them must not be offered.
     #[must_use]
     pub fn forbidden(&self, actions: &[Action]) -> Option<&'static str> {
-        actions.iter().find_map(|action| lesson::forbidden(self.tools.as_ref()?, action))
+        let needs_tool = |action: &&Action| !(self.allows_messages && matches!(action, Action::Message { .. }));
+ actions.iter().filter(needs_tool).find_map(|action| lesson::forbidden(self.tools.as_ref()?, action))
     }
 
     /// Returns true if the layer is to be drawn.

@@ -211,6 +211,25 @@ impl Trace {
         trace
     }
 
+    /// Returns a trace of these events and operations since `from`, with the outages and earlier downtime of this one.
+    pub(crate) fn with_events<'a>(
+        &self,
+        from: Time,
+        events: impl IntoIterator<Item = &'a Event>,
+        operations: impl IntoIterator<Item = &'a OperationView>,
+    ) -> Self {
+        let spells = self.spells.iter().filter(|spell| spell.since < from).cloned().collect();
+        let mut trace = Self { spells, outages: self.outages.clone(), ..Self::default() };
+        for event in events {
+            trace.log.add(event);
+            trace.record_event(event);
+        }
+        for operation in operations {
+            operation.ended_at.inspect(|ended_at| trace.record_operation(operation, *ended_at));
+        }
+        trace
+    }
+
     /// Returns the event log.
     #[must_use]
     pub const fn log(&self) -> &Log {

@@ -1,4 +1,4 @@
-//! The frame of demos, lessons and the sandbox: a header, the stage, a row of controls, and a sentence.
+//! The frame of demos, lessons, exercises and the sandbox: a header, the stage, a row of controls, and a sentence.
 
 use yew::prelude::*;
 
@@ -32,7 +32,7 @@ pub(crate) fn Frame(props: &Props) -> Html {
             if !is_embedded() {
                 <a class="site-name" href="#" aria-label="Quorate: start page">{icon::logo()}<span>{"Quorate"}</span></a>
                 <nav aria-label="Site">
-                    <a href="#demos">{"Demos"}</a>
+                    <a href="#demos">{"Course"}</a>
                     <a href="#lessons" onclick={&props.on_lessons}>{"Lessons"}</a>
                     <a href="./manual/index.html">{"Docs"}</a>
                 </nav>

@@ -4,6 +4,7 @@
 pub mod app;
 pub mod command;
 pub mod demo;
+mod exercise;
 pub mod export;
 pub mod files;
 mod frame;

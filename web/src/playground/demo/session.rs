@@ -24,7 +24,7 @@ use crate::views::common::msg::ViewMsg;
 use crate::views::stage::Stage;
 
 /// The interval between renderings while time moves, in milliseconds. The canvas repaints by itself.
-const REFRESH_MS: u32 = 100;
+pub(crate) const REFRESH_MS: u32 = 100;
 
 /// An event that a page passes on to its session.
 pub enum SessionMsg {
@@ -120,17 +120,8 @@ impl Session {
 
     /// Renders the stage, and the inspector if it is open.
     pub(crate) fn stage(&self, theme: u32) -> Html {
-        let (tell, close) = (self.on_msg.reform(SessionMsg::View), self.on_msg.reform(|_| SessionMsg::Close));
-        let reduced_motion = media_matches("(prefers-reduced-motion: reduce)");
-        html! {<>
-            <div class="demo-stage"><Stage snapshot={self.shown.clone()} tell={&tell} {theme} {reduced_motion} /></div>
-            if self.is_inspecting {
-                <section class="demo-inspector" aria-label="Inspector">
-                    <button class="icon-button pane-close" onclick={close} aria-label="Hide the details">{"×"}</button>
-                    <Inspector snapshot={self.shown.clone()} {tell} />
-                </section>
-            }
-        </>}
+        let close = self.is_inspecting.then(|| self.on_msg.reform(|_| SessionMsg::Close));
+        stage(&self.shown, self.on_msg.reform(SessionMsg::View), close, theme)
     }
 
     /// Renders the buttons of a fork.
@@ -215,8 +206,22 @@ impl Session {
     }
 }
 
+/// Renders the stage, and the inspector if there is a callback that closes it.
+pub(crate) fn stage(shown: &Snapshot, tell: Callback<ViewMsg>, close: Option<Callback<MouseEvent>>, theme: u32) -> Html {
+    let reduced_motion = media_matches("(prefers-reduced-motion: reduce)");
+    html! {<>
+        <div class="demo-stage"><Stage snapshot={shown.clone()} tell={&tell} {theme} {reduced_motion} /></div>
+        if let Some(onclick) = close {
+            <section class="demo-inspector" aria-label="Inspector">
+                <button class="icon-button pane-close" {onclick} aria-label="Hide the details">{"×"}</button>
+                <Inspector snapshot={shown.clone()} {tell} />
+            </section>
+        }
+    </>}
+}
+
 /// Makes the drawing follow the key of a request, and gossip the node of a fault.
-fn turn_to(model: &mut Model, action: &Action) {
+pub(crate) fn turn_to(model: &mut Model, action: &Action) {
     match action {
         Action::Client { operation: Get { key } | Put { key, .. }, .. } => model.topic = Some(key.clone()),
         _ if model.stage != StageView::Gossip => {}

@@ -6,6 +6,7 @@
 
 mod bands;
 mod clock_skew;
+pub(crate) mod counterexample;
 mod density;
 mod draw;
 mod events;

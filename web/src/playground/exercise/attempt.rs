@@ -1,0 +1,231 @@
+//! The state of an exercise's page: a student's run on the Worker, or the replay of a link.
+
+use std::rc::Rc;
+
+use gloo::timers::callback::Timeout;
+use quorate_core::sim::player::Command;
+use quorate_core::time::Time;
+use yew::Callback;
+
+use super::msg::Msg;
+use super::storage::{self, STUDENT_KEY};
+use crate::components::shortcuts::Shortcut;
+use crate::model::exercise::{Evidence, Exercise, Request, Response, Submission, Verdict};
+use crate::model::solution_link::{LinkError, SolutionLink, student_id};
+use crate::model::{Selection, Snapshot, pacing};
+use crate::platform::browser::{self, now_ms, show_address};
+use crate::platform::worker::{self, Link};
+use crate::playground::demo::session::{REFRESH_MS, turn_to};
+use crate::playground::progress;
+use crate::playground::syllabus::Kind;
+use crate::views::common::msg::ViewMsg;
+use crate::views::spacetime::counterexample;
+
+const WORKER_FAILED: &str = "The simulator could not load, or has stopped. Reload the page to continue.";
+
+#[derive(PartialEq, Eq)]
+pub(super) enum Screen {
+    Task,
+    Starting,
+    /// The cluster, or the explanation once there is a solution.
+    Run,
+    Replay,
+    Failed(String),
+}
+
+pub(super) struct Solution {
+    pub(super) evidence: Evidence,
+    pub(super) diagram: yew::Html,
+    pub(super) url: String,
+    pub(super) is_copied: bool,
+}
+
+pub(super) struct Attempt {
+    pub(super) exercise: &'static Exercise,
+    pub(super) screen: Screen,
+    pub(super) typed: String,
+    /// The student ID of the run, once there is one. It is empty for practice.
+    pub(super) student: Option<String>,
+    /// True for a link that this browser did not make. It can only be watched, and leaves no trace.
+    pub(super) is_visitor: bool,
+    pub(super) solution: Option<Solution>,
+    /// The reason why the judge has rejected the run.
+    pub(super) rejection: Option<String>,
+    pub(super) tips: usize,
+    pub(super) snapshot: Snapshot,
+    pub(super) dispatch: Callback<Msg>,
+    /// The start of the run, and the time of its verdict.
+    span: (Time, Time),
+    worker: Option<Link>,
+    refresh: Option<Timeout>,
+}
+
+impl Attempt {
+    /// Starts the Worker at once, so that it loads while the student reads the task.
+    pub(super) fn open(exercise: &'static Exercise, fragment: &str, dispatch: Callback<Msg>) -> Self {
+        let receive = dispatch.reform(Msg::Response);
+        let mut attempt = Self {
+            exercise,
+            screen: Screen::Task,
+            typed: browser::kept(STUDENT_KEY).unwrap_or_default(),
+            student: None,
+            is_visitor: false,
+            solution: None,
+            rejection: None,
+            tips: 0,
+            snapshot: Snapshot { model: Rc::default(), revision: 0 },
+            dispatch,
+            span: Default::default(),
+            worker: Link::open(worker::HOMEWORK, move |response| receive.emit(response)).ok(),
+            refresh: None,
+        };
+        match SolutionLink::read(fragment).and_then(|link| Submission::from_link(&link).ok_or(LinkError::Broken)) {
+            _ if attempt.worker.is_none() => attempt.screen = Screen::Failed(WORKER_FAILED.into()),
+            Ok(submission) => {
+                let link = submission.link();
+                attempt.is_visitor = storage::solution(&link.exercise, &link.student) != Some(link.to_string());
+                (attempt.student, attempt.screen) = (Some(link.student), Screen::Starting);
+                attempt.send(Request::Replay(submission));
+            }
+            Err(LinkError::NoSolution) => {}
+            Err(error) => attempt.screen = Screen::Failed(error.to_string()),
+        }
+        attempt
+    }
+
+    /// Returns true if the page must be rendered.
+    pub(super) fn update(&mut self, msg: Msg) -> bool {
+        let is_playing = self.snapshot.model.borrow().playback.playing;
+        match msg {
+            Msg::Response(Some(response)) => { self.receive(*response); return false; }
+            Msg::Response(None) => self.screen = Screen::Failed(WORKER_FAILED.into()),
+            Msg::View(msg) => self.touch(msg),
+            Msg::Shortcut(Shortcut::PlayOrPause) => self.send(if is_playing { Command::Pause } else { Command::Play }),
+            Msg::Shortcut(Shortcut::Step) => self.send(Request::Step),
+            Msg::Shortcut(Shortcut::Undo) if self.may_act() => self.send(pacing::Request::Undo),
+            Msg::Shortcut(Shortcut::Escape) => self.touch(ViewMsg::Inspect(Selection::Nothing)),
+            Msg::Shortcut(_) => {}
+            Msg::Typed(text) => self.typed = text,
+            Msg::Start(has_id) => self.leave_task(has_id),
+            Msg::StartOver => self.start(self.student.clone().unwrap_or_default()),
+            Msg::ShowTask => self.show(Screen::Task),
+            Msg::Tip => self.tips = self.exercise.tips.len().min(self.tips + 1),
+            Msg::Wait => self.send(Request::Wait),
+            Msg::Replay(is_on) => self.replay(is_on),
+            Msg::Copy => self.solution.iter_mut().for_each(|it| it.is_copied = browser::copy_field(".hand-in input")),
+            Msg::Refresh => self.refresh = None,
+        }
+        self.snapshot.revision += 1;
+        true
+    }
+
+    pub(super) fn may_act(&self) -> bool {
+        !self.is_visitor && self.screen == Screen::Run
+    }
+
+    fn send(&self, request: impl Into<Request>) {
+        self.worker.as_ref().inspect(|worker| worker.say(&request.into()));
+    }
+
+    fn show(&mut self, screen: Screen) {
+        self.screen = screen;
+        let focus = &mut self.snapshot.model.borrow_mut().focus;
+        focus.tools = Some(if self.may_act() { self.exercise.tools.clone() } else { Vec::new() });
+        focus.allows_messages = self.may_act();
+    }
+
+    fn leave_task(&mut self, has_id: bool) {
+        if has_id {
+            browser::keep(STUDENT_KEY, &self.typed);
+        }
+        let student = student_id(if has_id { &self.typed } else { "" });
+        if self.student.as_ref() == Some(&student) { self.show(Screen::Run) } else { self.start(student) }
+    }
+
+    fn start(&mut self, student: String) {
+        show_address(&format!("exercise={}", self.exercise.id));
+        (self.student, self.screen) = (Some(student.clone()), Screen::Starting);
+        (self.solution, self.rejection) = (None, None);
+        self.send(Request::Start { exercise: self.exercise.id.clone(), student });
+        self.send(Command::Play);
+    }
+
+    fn replay(&mut self, is_on: bool) {
+        self.send(Command::Pause);
+        self.send(Command::Seek(if is_on { self.span.0 } else { self.span.1 }));
+        if is_on {
+            self.send(Command::Play);
+        }
+        self.show(if is_on { Screen::Replay } else { Screen::Run });
+    }
+
+    fn receive(&mut self, response: Response) {
+        match response {
+            Response::Started { begin } => {
+                let (model, exercise) = (&mut *self.snapshot.model.borrow_mut(), self.exercise);
+                (model.stage, model.topic, self.span.0) = (exercise.view, Some(exercise.key.clone()), begin);
+                (model.focus.traffic, model.focus.is_strong) = (Some(exercise.traffic.clone()), exercise.setting.strong);
+            }
+            Response::Pacer(response) => self.absorb(*response),
+            Response::Judged(Some(judged)) => self.conclude(&judged.0, judged.1),
+            Response::Judged(None) => (self.solution, self.rejection) = (None, None),
+            Response::Ready | Response::Graded(_) => {}
+        }
+        let dispatch = self.dispatch.clone();
+        self.refresh.get_or_insert_with(|| Timeout::new(REFRESH_MS, move || dispatch.emit(Msg::Refresh)));
+    }
+
+    fn absorb(&mut self, pacing::Response { update, pacing }: pacing::Response) {
+        let mut model = self.snapshot.model.borrow_mut();
+        let (is_resting, last_run) = (pacing.is_resting, model.playback.run);
+        model.pacing = pacing;
+        model.absorb(update, now_ms());
+        let playback = model.playback;
+        drop(model);
+        match self.screen {
+            Screen::Starting if playback.run > last_run => self.show(Screen::Run),
+            Screen::Replay if playback.playing && playback.now >= self.span.1 => self.replay(false),
+            // A solution does not record its waits.
+            Screen::Replay if playback.playing && is_resting => self.send(Request::Wait),
+            _ => {}
+        }
+    }
+
+    fn conclude(&mut self, submission: &Submission, verdict: Verdict) {
+        self.span.1 = self.snapshot.model.borrow().playback.now;
+        let Verdict::Passed(evidence) = verdict else {
+            self.rejection = Some(verdict.reason());
+            return;
+        };
+        let link = submission.link();
+        if !self.is_visitor {
+            progress::complete(Kind::Exercise, &link.exercise);
+        }
+        if !self.is_visitor && !link.student.is_empty() {
+            storage::save_solution(&link);
+            show_address(&link.to_string());
+        }
+        let diagram = counterexample::figure(&self.snapshot.model.borrow(), &evidence);
+        let url = format!("{}#{link}", browser::page_address());
+        self.solution = Some(Solution { evidence, diagram, url, is_copied: false });
+        self.show(Screen::Run);
+    }
+
+    /// Handles the stage and the inspector, which is open while something is selected.
+    fn touch(&self, msg: ViewMsg) {
+        let mut model = self.snapshot.model.borrow_mut();
+        match msg {
+            ViewMsg::Do(actions) if self.may_act() => {
+                actions.iter().for_each(|action| turn_to(&mut model, action));
+                self.send(pacing::Request::Act(actions));
+            }
+            ViewMsg::Hold(is_held) => self.send(pacing::Request::Hold(is_held)),
+            ViewMsg::Select(_) if model.selection == Selection::Nothing => {}
+            ViewMsg::Select(it) | ViewMsg::Inspect(it) | ViewMsg::Look(it, _) => model.select(it),
+            ViewMsg::ToggleMark(node) => model.toggle_mark(&node),
+            ViewMsg::Mark(nodes) => model.marked = nodes,
+            _ => {}
+        }
+        self.send(Command::Watch(model.key_to_watch()));
+    }
+}
