@@ -11,7 +11,7 @@ const DRAWINGS = ["Ring", "Quorums", "Gossip", "Vector clocks", "Merkle", "Raft"
 const CONTROLS_MAX = 20;
 /** Everything that the sandbox offers, by the control whose click reveals it. */
 const OFFERS = {
-  "": ["Demos", "Lessons", "Docs", "Share", "Light or dark", "Help", "Write sample keys", "Play", "Undo", "Moment of the run", "Speed"],
+  "": ["Course", "Lessons", "Docs", "Share", "Light or dark", "Help", "Write sample keys", "Play", "Undo", "Moment of the run", "Speed"],
   "View:": [...DRAWINGS, "History", "Metrics", "Layers of the drawing"],
   Cluster: ["Add node", "Heal all", "Start chaos", "New run", "replicas N"],
   "More playback controls": ["Step back", "Step", "a node is suspected"],

@@ -45,7 +45,7 @@ impl Focus {
     #[must_use]
     pub fn forbidden(&self, actions: &[Action]) -> Option<&'static str> {
         let needs_tool = |action: &&Action| !(self.allows_messages && matches!(action, Action::Message { .. }));
- actions.iter().filter(needs_tool).find_map(|action| lesson::forbidden(self.tools.as_ref()?, action))
+        actions.iter().filter(needs_tool).find_map(|action| lesson::forbidden(self.tools.as_ref()?, action))
     }
 
     /// Returns true if the layer is to be drawn.

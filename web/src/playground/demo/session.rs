@@ -207,7 +207,12 @@ impl Session {
 }
 
 /// Renders the stage, and the inspector if there is a callback that closes it.
-pub(crate) fn stage(shown: &Snapshot, tell: Callback<ViewMsg>, close: Option<Callback<MouseEvent>>, theme: u32) -> Html {
+pub(crate) fn stage(
+    shown: &Snapshot,
+    tell: Callback<ViewMsg>,
+    close: Option<Callback<MouseEvent>>,
+    theme: u32,
+) -> Html {
     let reduced_motion = media_matches("(prefers-reduced-motion: reduce)");
     html! {<>
         <div class="demo-stage"><Stage snapshot={shown.clone()} tell={&tell} {theme} {reduced_motion} /></div>

@@ -97,7 +97,10 @@ impl Attempt {
     pub(super) fn update(&mut self, msg: Msg) -> bool {
         let is_playing = self.snapshot.model.borrow().playback.playing;
         match msg {
-            Msg::Response(Some(response)) => { self.receive(*response); return false; }
+            Msg::Response(Some(response)) => {
+                self.receive(*response);
+                return false;
+            }
             Msg::Response(None) => self.screen = Screen::Failed(WORKER_FAILED.into()),
             Msg::View(msg) => self.touch(msg),
             Msg::Shortcut(Shortcut::PlayOrPause) => self.send(if is_playing { Command::Pause } else { Command::Play }),
@@ -164,7 +167,8 @@ impl Attempt {
             Response::Started { begin } => {
                 let (model, exercise) = (&mut *self.snapshot.model.borrow_mut(), self.exercise);
                 (model.stage, model.topic, self.span.0) = (exercise.view, Some(exercise.key.clone()), begin);
-                (model.focus.traffic, model.focus.is_strong) = (Some(exercise.traffic.clone()), exercise.setting.strong);
+                (model.focus.traffic, model.focus.is_strong) =
+                    (Some(exercise.traffic.clone()), exercise.setting.strong);
             }
             Response::Pacer(response) => self.absorb(*response),
             Response::Judged(Some(judged)) => self.conclude(&judged.0, judged.1),

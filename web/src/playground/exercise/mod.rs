@@ -1,8 +1,8 @@
 //! The page of a "Find the bug" exercise: its task, the cluster to break, and the explanation of a solution.
 
 mod attempt;
-mod run;
 mod msg;
+mod run;
 mod solved;
 mod storage;
 mod task;

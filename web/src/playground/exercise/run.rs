@@ -32,7 +32,8 @@ pub(super) fn screen(attempt: &Attempt, theme: u32) -> [Html; 4] {
             {session::stage(snapshot, dispatch.reform(Msg::View), close, theme)}
         </div>
     };
-    let invitation = if is_replay { "The replay begins." } else { "Click or tap a node, link, message or client to act." };
+    let invitation =
+        if is_replay { "The replay begins." } else { "Click or tap a node, link, message or client to act." };
     let status = html! {
         <div class="exercise-status" aria-live="polite">
             if let Some(reason) = attempt.rejection.as_ref().filter(|_| !is_replay) {

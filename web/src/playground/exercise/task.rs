@@ -21,7 +21,10 @@ pub(super) fn page(Attempt { exercise, .. }: &Attempt) -> Html {
 
 /// Renders the scenario, both rules with their differing lines marked, and the invariant.
 pub(super) fn text(Exercise { scenario, wrong, right, invariant, .. }: &Exercise) -> Html {
-    let rules = [("rule-wrong", "Wrong rule, which this cluster runs", wrong, right), ("rule-right", "Right rule", right, wrong)];
+    let rules = [
+        ("rule-wrong", "Wrong rule, which this cluster runs", wrong, right),
+        ("rule-right", "Right rule", right, wrong),
+    ];
     html! {<>
         <p>{scenario}</p>
         <div class="exercise-rules">

@@ -15,6 +15,7 @@ use super::demo::handout::Handout;
 use super::demo::page::DemoPage;
 use super::demo::source;
 use super::demo::url::{DemoLink, is_handout};
+use super::exercise::ExercisePage;
 use crate::platform::browser::{address, is_embedded, read};
 
 /// The page that an address leads to. `boot.js` has the same rule for the start page.
@@ -23,6 +24,7 @@ enum Route {
     Start,
     Demo(DemoLink),
     Handout(String),
+    Exercise,
     /// The sandbox, with any run or lesson that the address names.
     Sandbox,
 }
@@ -32,6 +34,7 @@ impl Route {
         match DemoLink::read(fragment) {
             Some(link) if is_handout(fragment) => Self::Handout(redirect(&link).source),
             Some(link) => Self::Demo(redirect(&link)),
+            None if fragment.starts_with("#exercise=") => Self::Exercise,
             None if !is_embedded && ["", "#demos"].contains(&fragment) => Self::Start,
             None => Self::Sandbox,
         }
@@ -104,6 +107,7 @@ impl Component for Site {
             Route::Demo(link) => html! {
                 <DemoPage key={format!("{} {}", link.source, self.files)} link={link.clone()} navigations={self.navigations} />
             },
+            Route::Exercise => html! { <ExercisePage key={self.navigations} /> },
             Route::Sandbox => html! { <App on_demo={context.link().callback(Msg::DemoFile)} /> },
         }
     }
@@ -125,6 +129,7 @@ mod tests {
             ("", true, Route::Sandbox),
             ("#sandbox", false, Route::Sandbox),
             ("#lesson=old-news", false, Route::Sandbox),
+            ("#exercise=early-ack&student=1&solution=", true, Route::Exercise),
             ("#seed=42&at=100", false, Route::Sandbox),
             ("#3AQEAAA", false, Route::Sandbox),
             ("#demo=raft", true, Route::Demo(DemoLink::to("raft-elections"))),

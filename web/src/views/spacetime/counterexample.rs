@@ -50,8 +50,10 @@ fn draw(model: &Model, evidence: &Evidence, (width, height): (f64, f64)) -> Draw
     let messages = model.trace.arrows().flat_map(|arrow| [Some(arrow.sent_at), arrow.end.at()]);
     let cuts = model.trace.outages().flat_map(|outage| [Some(outage.since), outage.until]);
     let numbered = evidence.moments.iter().map(|moment| moment.at);
-    let times: BTreeSet<Time> = messages.chain(cuts).flatten().chain(numbered).chain([evidence.from, evidence.at]).collect();
-    let scale = Scale::Order { moments: times.range(evidence.from..=evidence.at).copied().collect(), quiet: Vec::new() };
+    let times: BTreeSet<Time> =
+        messages.chain(cuts).flatten().chain(numbered).chain([evidence.from, evidence.at]).collect();
+    let scale =
+        Scale::Order { moments: times.range(evidence.from..=evidence.at).copied().collect(), quiet: Vec::new() };
     // A present beyond the end has no line.
     let lanes = Lanes::new(width, height, height > width, lane_count(model), Time(evidence.at.0 + 1), scale);
     let (mut list, map, mut taken) = (canvas_content(model, &lanes).list, LaneMap::new(model), Vec::new());
