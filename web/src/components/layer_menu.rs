@@ -32,7 +32,8 @@ const fn subject(view: StageView) -> &'static str {
         StageView::Gossip => "failure detection",
         StageView::Versions => "versions of a key",
         StageView::Merkle => "anti-entropy",
-        StageView::History => "requests by client",
+        StageView::Causality => "order of events",
+        StageView::History | StageView::Linearization => "requests by client",
         StageView::Metrics => "latency and traffic",
         StageView::Raft => "elections and logs",
     }

@@ -24,7 +24,7 @@ pub fn status_line(model: &Model, dispatch: &Dispatch) -> Html {
 /// Names the selection.
 fn subject(model: &Model) -> String {
     match &model.selection {
-        Selection::Nothing => "the cluster".into(),
+        Selection::Nothing | Selection::Handle(_) => "the cluster".into(),
         Selection::Node(node) => format!("node {}", format::short(node.as_str(), 16)),
         Selection::Key(key) => format!("key {}", format::short(key.as_str(), 16)),
         Selection::Operation(_) => "the request".into(),

@@ -8,6 +8,7 @@ use quorate_core::sim::Action;
 use quorate_core::sim::lesson::{self, LessonTool, Traffic};
 use quorate_core::time::Time;
 
+use super::annotations::Annotations;
 use super::traffic;
 
 /// An optional part of a drawing.
@@ -38,6 +39,8 @@ pub struct Focus {
     pub allows_messages: bool,
     /// True if a lesson's clients use strong keys.
     pub is_strong: bool,
+    /// The picked events and the linearization points.
+    pub annotations: Annotations,
 }
 
 impl Focus {

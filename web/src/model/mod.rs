@@ -1,6 +1,7 @@
 //! The state of the UI and everything derived from it: traces, metrics, active faults and explanations. It is pure and
 //! tested natively. Geometry, HTML and browser APIs do not belong here.
 
+pub mod annotations;
 pub mod camera;
 pub mod clients;
 pub mod clock;

@@ -4,6 +4,7 @@ use quorate_core::event::EventId;
 use quorate_core::id::{Key, NodeId};
 use serde::{Deserialize, Serialize};
 
+use super::annotations::Handle;
 use super::trace::MessageId;
 
 /// The subject of the inspector.
@@ -26,4 +27,6 @@ pub enum Selection {
     Event(EventId),
     /// A client, by its name.
     Client(String),
+    /// A handle of a drawing. Touching it edits the annotations, and selects nothing.
+    Handle(Handle),
 }

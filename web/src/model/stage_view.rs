@@ -23,10 +23,14 @@ pub enum StageView {
     Raft,
     /// The replicas of a key, and the quorums of its requests.
     Quorum,
+    /// The happened-before relation between the events of a key.
+    Causality,
+    /// The operations on a key, with their linearization points.
+    Linearization,
 }
 
 impl StageView {
-    /// All views, in the order of the menu.
+    /// The views of the menu, in its order. The others suit only short runs, and are opened by demos.
     pub const ALL: [Self; 8] = [
         Self::Ring,
         Self::Quorum,
@@ -56,6 +60,8 @@ impl StageView {
             Self::Metrics => "Metrics",
             Self::Raft => "Raft",
             Self::Quorum => "Quorums",
+            Self::Causality => "Happens-before",
+            Self::Linearization => "Linearizability",
         }
     }
 }

@@ -358,6 +358,12 @@ impl Model {
         }
     }
 
+    /// Returns the key of the demo or the selection, or else that of the latest operation.
+    pub(crate) fn key_on_display(&self) -> Option<Key> {
+        let latest = || self.operations.values().next_back().map(|operation| operation.key.clone());
+        self.topic.clone().or_else(|| self.key_to_watch()).or_else(latest)
+    }
+
     /// Returns the view state of the selection's key, once it has arrived.
     #[must_use]
     pub fn watched_key(&self) -> Option<&KeyView> {

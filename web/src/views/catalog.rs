@@ -1,7 +1,7 @@
 //! The drawing of each view.
 
 use super::common::drawing::Drawing;
-use super::{gossip, merkle, quorum, raft, ring, versions};
+use super::{causality, gossip, linearization, merkle, quorum, raft, ring, versions};
 use crate::model::StageView;
 
 /// Returns a view's drawing; `None` for the views that are tables or charts.
@@ -14,6 +14,8 @@ pub const fn drawing(view: StageView) -> Option<&'static Drawing> {
         StageView::Merkle => Some(&merkle::DRAWING),
         StageView::Gossip => Some(&gossip::DRAWING),
         StageView::Raft => Some(&raft::DRAWING),
+        StageView::Causality => Some(&causality::DRAWING),
+        StageView::Linearization => Some(&linearization::DRAWING),
         StageView::History | StageView::Metrics => None,
     }
 }

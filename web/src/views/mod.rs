@@ -5,10 +5,12 @@
 //! To add a view, add a `StageView` variant; compiler errors point to the remaining places.
 
 pub mod catalog;
+mod causality;
 mod cluster;
 pub mod common;
 pub mod gossip;
 pub mod history;
+mod linearization;
 pub(crate) mod menu;
 pub mod merkle;
 pub mod metrics;

@@ -8,7 +8,7 @@ use super::common::drawing::Size;
 use super::common::sheet::{Sheet, Spot};
 use super::{catalog, merkle};
 use crate::fixture::{Run, key, node};
-use crate::model::StageView::{Gossip, Merkle, Quorum, Raft, Ring, Versions};
+use crate::model::StageView::{Causality, Gossip, Linearization, Merkle, Quorum, Raft, Ring, Versions};
 use crate::model::{Model, Selection, faults};
 use crate::render::draw_list::{Shape, Token};
 use crate::render::text_box::layout_problems;
@@ -33,7 +33,7 @@ fn after(nodes: u8, actions: &[Action], ms: u64) -> Run {
 
 /// Passes every drawing to `check` on every canvas: with and without a key, and with no optional layer.
 fn each_sheet(mut model: Model, check: impl Fn(&Model, &Sheet, &str)) {
-    for stage in [Ring, Quorum, Versions, Merkle, Gossip, Raft] {
+    for stage in [Ring, Quorum, Versions, Merkle, Gossip, Raft, Causality, Linearization] {
         for (topic, layers) in [(Some("cart"), None), (None, None), (Some("cart"), Some([].into()))] {
             (model.stage, model.topic, model.focus.layers) = (stage, topic.map(key), layers);
             for size in SIZES {
@@ -87,7 +87,7 @@ fn every_node_and_client_can_be_touched_and_every_fault_is_visible() {
 #[test]
 fn every_drawing_has_messages_to_touch_and_only_while_they_are_in_flight() {
     let mut run = after(5, &[write("bob")], 0);
-    let mut unseen = vec![Ring, Quorum, Versions, Merkle, Gossip, Raft];
+    let mut unseen = vec![Ring, Quorum, Versions, Merkle, Gossip, Raft, Causality, Linearization];
     for _ in 0..2_000 {
         run.send(Command::Step);
         let (model, now) = (&run.model, run.model.playback.now);

@@ -39,7 +39,7 @@ pub fn Inspector(props: &Props) -> Html {
     let dispatch = &props.tell;
     let with_requests = use_state(|| false);
     let panel = match &model.selection {
-        Selection::Nothing => None,
+        Selection::Nothing | Selection::Handle(_) => None,
         Selection::Message(id) => model.trace.arrow(*id).map(|arrow| event::message(&model, arrow, dispatch)),
         Selection::Event(id) => model.trace.log().find(*id).map(|seen| event::panel(&model, seen, dispatch)),
         Selection::Node(name) => model.node(name).map(|seen| node::panel(&model, seen, dispatch)),

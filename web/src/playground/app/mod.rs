@@ -254,6 +254,7 @@ impl App {
             }
             ViewMsg::Show(view) => self.show_view(view),
             ViewMsg::Layers(names) => self.model.borrow_mut().focus.layers = Some(names),
+            ViewMsg::Annotate(edit) => self.model.borrow_mut().focus.annotations.apply(edit),
             ViewMsg::Trees(pair) => self.model.borrow_mut().trees_chosen = Some(pair),
             ViewMsg::Versions(pair) => self.model.borrow_mut().versions_chosen = pair,
             ViewMsg::Compare => {

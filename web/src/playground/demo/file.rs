@@ -14,6 +14,7 @@ use super::instruction::{self, typed};
 use super::question::{PaperTask, Question};
 use super::sentence::{self, Variant};
 use crate::model::StageView;
+use crate::model::annotations::Annotations;
 use crate::playground::lesson::catalog as lessons;
 use crate::views::catalog;
 
@@ -62,6 +63,9 @@ pub struct Step {
     /// The nodes that the drawing is about.
     #[serde(default)]
     pub nodes: Vec<NodeId>,
+    /// The events that are picked and the points that are placed when it begins.
+    #[serde(default)]
+    pub annotations: Annotations,
     /// The simulated time at the end of the step that is animated; all of it if omitted.
     pub animate_ms: Option<u64>,
     /// The names of the controls that it offers.
@@ -251,8 +255,9 @@ impl Demo {
 
     fn parse_step(&self, json: &Value, number: usize) -> Result<Step, String> {
         let step: Step = typed(json)?;
-        let drawing = catalog::drawing(step.view)
-            .ok_or("this view has no drawing; use ring, quorum, versions, merkle, gossip or raft")?;
+        let drawing = catalog::drawing(step.view).ok_or(
+            "this view has no drawing; use ring, quorum, versions, merkle, gossip, raft, causality or linearization",
+        )?;
         drawing.check_layers(step.show.iter().flatten())?;
         if let Some(name) = step.controls.iter().find(|name| !self.controls.contains_key(*name)) {
             return Err(format!("there is no control `{name}`; define it under `controls`"));

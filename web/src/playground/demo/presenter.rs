@@ -197,6 +197,7 @@ impl Presenter {
         (model.stage, model.topic) = (step.view, step.key.clone());
         model.focus =
             Focus { layers: step.show.clone(), nodes: step.nodes.clone(), step_start: Some(start), ..Focus::default() };
+        model.focus.annotations = step.annotations.clone();
         let trees = merkle::wanted(model);
         if trees != self.trees {
             self.trees.clone_from(&trees);

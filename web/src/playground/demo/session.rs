@@ -183,6 +183,7 @@ impl Session {
             ViewMsg::Select(Selection::Nothing | Selection::Node(_) | Selection::Link(..)) if !self.is_inspecting => {}
             ViewMsg::Select(selection) | ViewMsg::Inspect(selection) => self.inspect(Some(selection)),
             ViewMsg::ToggleMark(node) => self.model.borrow_mut().toggle_mark(&node),
+            ViewMsg::Annotate(edit) => self.model.borrow_mut().focus.annotations.apply(edit),
             ViewMsg::Mark(nodes) => self.model.borrow_mut().marked = nodes,
             _ => {}
         }

@@ -67,10 +67,10 @@ const fn of_view(view: StageView) -> &'static str {
     match view {
         StageView::Ring => "consistent hashing tokens sharding shards vnodes topology map placement",
         StageView::Gossip => "failure detector membership members swim heartbeat suspicion opinions gossip believes",
-        StageView::Versions => "vector clock causality lineage dots siblings",
+        StageView::Versions | StageView::Causality => "vector clock causality lineage dots siblings",
         StageView::Quorum => "quorums replicas overlap stale hinted handoff read repair",
         StageView::Merkle => "merkle anti-entropy sync difference hash trees",
-        StageView::History => "timeline intervals requests linearizability log",
+        StageView::History | StageView::Linearization => "timeline intervals requests linearizability log",
         StageView::Metrics => {
             "latency throughput percentile p99 metrics statistics charts graphs performance monitoring figures"
         }

@@ -12,3 +12,4 @@ pub mod node_badge;
 pub mod notable;
 pub mod props;
 pub mod sheet;
+pub(crate) mod verdict;

@@ -9,6 +9,7 @@ use quorate_core::time::Time;
 use quorate_core::view::TreePair;
 use yew::{Callback, MouseEvent};
 
+use crate::model::annotations::Edit;
 use crate::model::camera::Change;
 use crate::model::{Selection, StageView};
 
@@ -32,6 +33,8 @@ pub enum ViewMsg {
     Show(StageView),
     /// The names of the layers of its drawing to show.
     Layers(BTreeSet<String>),
+    /// A change of its annotations.
+    Annotate(Edit),
     /// The Merkle trees to show.
     Trees(TreePair),
     /// The two versions of a key to compare; `None` for the newest.

@@ -108,14 +108,18 @@ impl Sheet {
     }
 
     /// Returns the spot nearest to a point, or the topmost of several. Each counts as at least `target` pixels wide and
-    /// high. Nodes, clients and messages win over the links that lead to them.
+    /// high. Nodes, clients, messages and handles win over the links that lead to them.
     #[must_use]
     pub fn spot_at(&self, at: Point, target: f64) -> Option<usize> {
         let spots = self.spots.iter().enumerate().rev();
         let mut near: Vec<_> =
             spots.filter_map(|(index, spot)| Some((index, spot, spot.distance(at, target)?))).collect();
-        let wins =
-            |spot: &Spot| matches!(spot.selects, Selection::Node(_) | Selection::Client(_) | Selection::Message(_));
+        let wins = |spot: &Spot| {
+            matches!(
+                spot.selects,
+                Selection::Node(_) | Selection::Client(_) | Selection::Message(_) | Selection::Handle(_)
+            )
+        };
         if near.iter().any(|(_, spot, _)| wins(spot)) {
             near.retain(|(_, spot, _)| !matches!(spot.selects, Selection::Link(..)));
         }

@@ -17,6 +17,7 @@ use super::common::msg::{Hold, ViewMsg};
 use super::common::props::StageProps;
 use super::common::sheet::{Sheet, Spot};
 use super::menu::{self, Menu};
+use crate::model::annotations::{Edit, Handle};
 use crate::model::clients::CLIENTS;
 use crate::model::{Model, Selection};
 use crate::render::draw_list::Point;
@@ -116,10 +117,12 @@ impl Component for Stage {
         self.has_focus.set(self.has_focus.get() || self.element(".spot:focus").is_some());
         let hovered = self.hovered.as_ref().and_then(|id| self.spot(id));
         let active = hovered.or_else(|| self.spot(self.cursor.as_ref().filter(|_| self.has_focus.get())?));
+        let has_handles = self.sheet.spots.iter().any(|spot| matches!(spot.selects, Selection::Handle(_)));
+        let sliding = self.sheet.spots.iter().find_map(spots::slider).map(|_| "sliding");
         let pointer = on.callback(Msg::Pointer);
         html! {
             <div class="sheet-area">
-                <div class={classes!("stage-ground", hovered.map(|_| "pointing"))} onclick={on.callback(Msg::Click)}
+                <div class={classes!("stage-ground", sliding, hovered.map(|_| "pointing"))} onclick={on.callback(Msg::Click)}
                     onpointerdown={&pointer} onpointermove={&pointer} onpointerleave={&pointer} onpointercancel={&pointer}>
                     <div class="stage-drawing" ref={&self.drawing} {style}>
                         <Canvas subject={Subject::Sheet(drawing)} snapshot={props.snapshot.clone()} theme={props.theme}
@@ -130,6 +133,7 @@ impl Component for Stage {
                     </div>
                 </div>
                 <p class={classes!("sheet-about", (!self.sheet.list.marks.is_empty()).then_some("unseen"))}
+                    aria-live={has_handles.then_some("polite")}
                     id={(!model.is_beside).then_some("sheet-about")}>{self.sheet.words.first().cloned()}</p>
                 <ul class="spoken sheet-words" aria-label={format!("{} in words", model.stage.label())}>
                     for line in self.sheet.words.iter().skip(1) { <li>{line}</li> }
@@ -137,7 +141,7 @@ impl Component for Stage {
                 if let Some(spot) = &self.menu {
                     <Menu key={format!("{:?}", spot.selects)} stage={props.clone()} subject={self.in_window(spot)} on_close={on.callback(|()| Msg::Close)} />
                 } else {
-                    {active.map(|spot| self.tooltip(spot))}
+                    {active.filter(|spot| !matches!(spot.selects, Selection::Handle(_))).map(|spot| self.tooltip(spot))}
                 }
                 if let Some(reason) = &props.failure { <p class="notice bad" role="alert">{reason}</p> }
             </div>
@@ -174,12 +178,19 @@ impl Stage {
             let (key, focused) = (format!("{id:?}"), id.clone());
             let node = if let (Selection::Node(node), 0) = &id { Some(node.clone()) } else { None };
             let (marked, tell, is_listed) = (node.clone(), context.props().tell.clone(), listed.contains(&index));
+            let (slider, annotations) = (spots::slider(spot), &model.focus.annotations);
+            let is_pressed = match &spot.selects {
+                Selection::Handle(Handle::Event(name)) => Some(annotations.events.contains(name)),
+                _ => node.as_ref().map(|node| model.marked.contains(node)),
+            };
             // A busy page postpones messages, so keys take effect here: otherwise a later shortcut would overtake them.
             let onkeydown = on.batch_callback(move |event: KeyboardEvent| {
                 let (key, mut msg) = (event.key(), None);
-                match (spots::after_key(&event.target_unchecked_into(), is_listed, &key), &marked) {
-                    (Some(goal), _) => drop(goal.unchecked_into::<HtmlElement>().focus()),
-                    (_, Some(node)) if key == " " => tell.emit(ViewMsg::ToggleMark(node.clone())),
+                let edit = slider.and_then(|index| spots::slide(index, &key));
+                match (edit, spots::after_key(&event.target_unchecked_into(), is_listed, &key), &marked) {
+                    (Some(edit), ..) => tell.emit(ViewMsg::Annotate(edit)),
+                    (_, Some(goal), _) => drop(goal.unchecked_into::<HtmlElement>().focus()),
+                    (.., Some(node)) if key == " " => tell.emit(ViewMsg::ToggleMark(node.clone())),
                     _ if key.starts_with("Arrow") || key == "End" => msg = Some(Msg::Key(key)),
                     _ => return None,
                 }
@@ -191,7 +202,8 @@ impl Stage {
             html! {
                 <button {key} {class} style={spots::position(spot)} tabindex={if stop == Some(index) { "0" } else { "-1" }}
                     aria-label={spot.says.clone()} aria-haspopup={title.as_ref().map(|_| "menu")} data-spot={title.clone()}
-                    aria-pressed={node.as_ref().map(|node| model.marked.contains(node).to_string())} data-node={node.as_ref().map(ToString::to_string)}
+                    role={slider.map(|_| "slider")} aria-valuenow={slider.map(|index| annotations.point(index).to_string())}
+                    aria-pressed={is_pressed.map(|it| it.to_string())} data-node={node.as_ref().map(ToString::to_string)}
                     onfocus={on.callback(move |_| Msg::Focus(Some(focused.clone())))} onblur={on.callback(|_| Msg::Focus(None))}
                     onclick={on.callback(move |_| Msg::Activate(id.clone()))} {onkeydown} />
             }
@@ -252,9 +264,11 @@ impl Stage {
                 self.press = None;
                 let _hold = matches!(selects, Some(Selection::Message(_))).then(|| Hold::new(&props.tell));
                 self.press = counts.then_some(Press { at, spot, _hold });
+                self.slide(props, at);
                 // A finger does not hover, so a tap shows the tooltip.
                 self.hovered = index.map(|index| spots::id(&self.sheet, index));
             }
+            "pointermove" if event.buttons() == 1 && self.slide(props, at) => {}
             "pointermove" => return is_mouse && (self.hover() || self.press.is_some()),
             // A finger leaves before its click, which a long press never delivers.
             "pointerleave" if !is_mouse => self.press.iter_mut().for_each(|press| press._hold = None),
@@ -263,8 +277,18 @@ impl Stage {
         true
     }
 
+    /// Moves the point of the pressed slider to the pointer. Returns false if no slider is pressed.
+    fn slide(&self, props: &StageProps, at: Point) -> bool {
+        let spot = self.press.as_ref().and_then(|press| press.spot.as_ref());
+        let Some((Spot { from, to, .. }, index)) = spot.zip(spot.and_then(spots::slider)) else { return false };
+        let percent = (100.0 * (at.x - from.x) / (to.x - from.x)).clamp(0.0, 100.0).round();
+        props.tell.emit(ViewMsg::Annotate(Edit::Place(index, percent as u8)));
+        true
+    }
+
     fn lasso(&self) -> Option<Spot> {
-        let (start, end) = (self.press.as_ref()?.at, self.mouse?);
+        let press = self.press.as_ref().filter(|press| press.spot.as_ref().and_then(spots::slider).is_none())?;
+        let (start, end) = (press.at, self.mouse?);
         let [from, to] = [f64::min, f64::max].map(|pick| Point::new(pick(start.x, end.x), pick(start.y, end.y)));
         (start.distance(end) >= DRAG_MIN).then(|| Spot::rect(from, to, String::new(), Selection::Nothing))
     }
@@ -299,6 +323,8 @@ impl Stage {
             Selection::Client(name) => CLIENTS.into_iter().find(|client| *client == name).map(ViewMsg::Asker),
             // Selecting a message would turn the drawing to its key.
             Selection::Message(_) => None,
+            Selection::Handle(Handle::Event(name)) => Some(ViewMsg::Annotate(Edit::Pick(name))),
+            Selection::Handle(Handle::Point(_)) => None,
             other => Some(ViewMsg::Select(other)),
         };
         msg.into_iter().for_each(|msg| props.tell.emit(msg));

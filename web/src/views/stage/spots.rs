@@ -3,6 +3,7 @@
 use web_sys::Element;
 use yew::prelude::*;
 
+use crate::model::annotations::{Edit, Handle};
 use crate::model::faults::HostFault;
 use crate::model::{Model, NodeStatus, Selection};
 use crate::views::common::sheet::{Outline, Sheet, Spot};
@@ -22,9 +23,10 @@ pub(super) fn find(sheet: &Sheet, (selection, earlier): &SpotId) -> Option<usize
     (0..sheet.spots.len()).filter(|index| sheet.spots[*index].selects == *selection).nth(*earlier)
 }
 
-/// Returns the first spot of each node, client, message and link, in that order. Moving messages are left out.
+/// Returns the first spot of each handle, node, client, message and link, in that order. Moving messages are left out.
 pub(super) fn listed(sheet: &Sheet, model: &Model) -> Vec<usize> {
     let rank = |index: &usize| match sheet.spots[*index].selects {
+        Selection::Handle(_) => Some(-1),
         Selection::Node(_) => Some(0),
         Selection::Client(_) => Some(1),
         Selection::Message(_) if !model.playback.playing => Some(2),
@@ -43,7 +45,26 @@ pub(super) fn after_key(from: &Element, is_listed: bool, key: &str) -> Option<El
     match key {
         "ArrowRight" if is_listed => from.next_element_sibling().or_else(|| all.first_element_child()),
         "ArrowLeft" if is_listed => from.previous_element_sibling().or_else(|| all.last_element_child()),
+        // A slider needs left and right for itself.
+        "ArrowDown" if from.has_attribute("aria-valuenow") => after_key(from, true, "ArrowRight"),
+        "ArrowUp" if from.has_attribute("aria-valuenow") => after_key(from, true, "ArrowLeft"),
         "Home" => all.first_element_child(),
+        _ => None,
+    }
+}
+
+/// Returns the index of the point that slides along a spot.
+pub(super) const fn slider(spot: &Spot) -> Option<usize> {
+    if let Selection::Handle(Handle::Point(index)) = spot.selects { Some(index) } else { None }
+}
+
+/// Returns the edit that a key makes on a slider.
+pub(super) fn slide(index: usize, key: &str) -> Option<Edit> {
+    match key {
+        "ArrowLeft" => Some(Edit::Nudge(index, -5)),
+        "ArrowRight" => Some(Edit::Nudge(index, 5)),
+        "Home" => Some(Edit::Place(index, 0)),
+        "End" => Some(Edit::Place(index, 100)),
         _ => None,
     }
 }

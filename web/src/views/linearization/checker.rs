@@ -1,0 +1,91 @@
+//! Decides whether the history of a register is linearizable, by Wing and Gong's search.
+
+use std::collections::BTreeSet;
+
+/// The value of a register; `None` if it is empty, as it is at first.
+pub(super) type Value<'a> = Option<&'a str>;
+
+/// A completed read, or a write. A write that may or may not have taken effect never ends, so it can come last.
+#[derive(Clone, Debug)]
+pub(super) struct Call {
+    pub(super) start: u64,
+    pub(super) end: Option<u64>,
+    pub(super) is_write: bool,
+    pub(super) value: Option<String>,
+}
+
+/// Yields the calls that real time allows next: those that no remaining call precedes.
+fn candidates(calls: &[Call], done: u32) -> impl Iterator<Item = usize> {
+    let remaining = (0..calls.len()).filter(move |index| done & (1 << index) == 0);
+    let first_end = remaining.clone().filter_map(|index| calls[index].end).min();
+    remaining.filter(move |index| first_end.is_none_or(|end| calls[*index].start <= end))
+}
+
+pub(super) fn is_linearizable(calls: &[Call]) -> bool {
+    let mut states = BTreeSet::from([(0, None)]);
+    for _ in calls {
+        for (done, held) in std::mem::take(&mut states) {
+            let legal =
+                candidates(calls, done).filter(|next| calls[*next].is_write || calls[*next].value.as_deref() == held);
+            states.extend(legal.map(|next| (done | (1 << next), calls[next].value.as_deref())));
+        }
+    }
+    !states.is_empty()
+}
+
+/// Returns up to `limit` of the orders that real time allows, whatever their reads return.
+pub(super) fn orders(calls: &[Call], limit: usize) -> Vec<Vec<usize>> {
+    let extensions = |order: Vec<usize>| {
+        candidates(calls, order.iter().map(|index| 1_u32 << index).sum())
+            .map(move |next| [&order[..], &[next]].concat())
+    };
+    calls.iter().fold(vec![Vec::new()], |orders, _| orders.into_iter().flat_map(extensions).take(limit).collect())
+}
+
+/// Returns the reads that an order contradicts, each with the value that the register holds at that point.
+pub(super) fn contradictions<'a>(calls: &'a [Call], order: &[usize]) -> Vec<(usize, Value<'a>)> {
+    let (mut held, mut found) = (None, Vec::new());
+    for &index in order {
+        let value = calls[index].value.as_deref();
+        if calls[index].is_write {
+            held = value;
+        } else if value != held {
+            found.push((index, held));
+        }
+    }
+    found
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+    use proptest::{collection, option};
+
+    use super::*;
+
+    fn call() -> impl Strategy<Value = Call> {
+        (0..8_u64, option::weighted(0.9, 0..4_u64), any::<bool>(), option::weighted(0.8, 0..2)).prop_map(
+            |(start, length, is_write, value)| Call {
+                start,
+                end: length.map(|length| start + length),
+                is_write,
+                value: value.map(|it| it.to_string()),
+            },
+        )
+    }
+
+    proptest! {
+        #[test]
+        fn the_search_agrees_with_trying_every_permutation(calls in collection::vec(call(), 0..6)) {
+            let count = calls.len();
+            let digits = |number: usize| (0..count as u32).rev().map(|at| number / count.pow(at) % count).collect();
+            let may_follow = |later: usize, earlier: usize| {
+                later != earlier && calls[later].end.is_none_or(|end| end >= calls[earlier].start)
+            };
+            let mut allowed: Vec<Vec<usize>> = (0..count.pow(count as u32)).map(digits).collect();
+            allowed.retain(|order| (0..count).all(|at| order[..at].iter().all(|other| may_follow(order[at], *other))));
+            prop_assert_eq!(&orders(&calls, usize::MAX), &allowed);
+            prop_assert_eq!(is_linearizable(&calls), allowed.iter().any(|it| contradictions(&calls, it).is_empty()));
+        }
+    }
+}
