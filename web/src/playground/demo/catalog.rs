@@ -3,13 +3,15 @@
 use super::file::Demo;
 
 /// The id and the file of each built-in demo, in the order of a course.
-pub const FILES: [(&str, &str); 8] = [
+pub const FILES: [(&str, &str); 10] = [
     ("consistent-hashing", include_str!("../../../demos/consistent-hashing.json")),
     ("quorums", include_str!("../../../demos/quorums.json")),
+    ("happens-before", include_str!("../../../demos/happens-before.json")),
     ("vector-clocks", include_str!("../../../demos/vector-clocks.json")),
     ("merkle-trees", include_str!("../../../demos/merkle-trees.json")),
     ("gossip", include_str!("../../../demos/gossip.json")),
     ("hinted-handoff", include_str!("../../../demos/hinted-handoff.json")),
+    ("linearizability", include_str!("../../../demos/linearizability.json")),
     ("raft", include_str!("../../../demos/raft.json")),
     ("crdts", include_str!("../../../demos/crdts.json")),
 ];
@@ -39,7 +41,11 @@ mod tests {
     #[test]
     fn the_manual_names_every_layer_and_every_fact_that_the_demos_use() {
         let manual = include_str!("../../../../docs/drawings.md");
-        let layers = StageView::ALL.into_iter().filter_map(views::catalog::drawing).flat_map(|drawing| drawing.layers);
+        let layers = StageView::ALL
+            .into_iter()
+            .chain([StageView::Causality, StageView::Linearization])
+            .filter_map(views::catalog::drawing)
+            .flat_map(|drawing| drawing.layers);
         let quoted =
             FILES.iter().flat_map(|(_, text)| text.split('{')).filter_map(|rest| rest.split(['}', '.']).next());
         let facts = quoted.filter(|name| !name.is_empty() && name.chars().all(|c| c.is_ascii_lowercase() || c == '_'));

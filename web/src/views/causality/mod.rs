@@ -58,7 +58,8 @@ impl Layout {
 }
 
 fn draw(model: &Model, size: Size, now: Time) -> Sheet {
-    let (lanes, font, is_vertical) = (model.view.nodes.len(), size.font(), size.is_narrow());
+    let (lanes, is_vertical) = (model.view.nodes.len(), size.is_narrow());
+    let font = (size.font() * if is_vertical { 1.0 } else { 1.2 }).floor();
     if lanes > LANES_MAX {
         return Cluster::notice(model, size, now, &format!("Too many nodes: this drawing shows up to {LANES_MAX}."));
     }
@@ -67,6 +68,7 @@ fn draw(model: &Model, size: Size, now: Time) -> Sheet {
     let words = ["The events of each node, in the order of time.".into()].into_iter().chain(descriptions).collect();
     let mut cluster = Cluster::new(model, size, now, words);
     let area = cluster.strip(size.area(), idle_clients(model), |_| false);
+    cluster.font = font;
     let area = verdict::draw(&mut cluster.sheet, area, font, scene.verdict()).inset(font, 0.0);
     let layout = Layout { area, lanes, first: scene.shown.start, radius: 1.1 * font, is_vertical };
     for (lane, view) in model.view.nodes.iter().enumerate() {

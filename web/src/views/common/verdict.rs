@@ -9,7 +9,7 @@ use crate::render::labels::Line;
 pub(crate) fn draw(sheet: &mut Sheet, area: Area, font: f64, (ink, texts): (Token, [String; 2])) -> Area {
     let (x, top, width) = (area.center().x, area.bottom() - 3.4 * font, area.width - 4.0);
     if !texts[0].is_empty() {
-        sheet.words.insert(0, texts.join(". "));
+        sheet.words.insert(0, texts.join(". ").trim_end().into());
     }
     let [heading, detail] = texts;
     let heading = Line::title(heading, (1.2 * font).round()).coloured(ink);

@@ -51,9 +51,14 @@ fn draw(model: &Model, size: Size, now: Time) -> Sheet {
     let active = scene.bars.iter().map(|bar| &*bar.operation.client);
     let clients = distinct_by(model.clients().iter().copied().chain(active), usize::MAX, |name| *name);
     let (pitch, indent) =
-        ((area.height - font) / (clients.len() + 1) as f64, font * if size.is_narrow() { 5.0 } else { 6.0 });
+        ((area.height - 6.2 * font) / clients.len() as f64, font * if size.is_narrow() { 5.0 } else { 6.0 });
     let row = |index: usize| {
-        Area::new(area.left + indent, pitch * (index as f64 + 0.72), area.width - indent, (1.8 * font).min(pitch / 2.0))
+        Area::new(
+            area.left + indent,
+            3.9 * font + pitch * index as f64,
+            area.width - indent,
+            (1.8 * font).min(pitch / 2.0),
+        )
     };
     let head = |row: Area| Area::around(row.at(area.left + 2.1 * font, 0.5), 4.2 * font, 2.0 * font);
     let register = row(clients.len());

@@ -14,6 +14,8 @@ use crate::views::common::drawing::Facts;
 pub(super) const OPERATIONS_MAX: usize = 8;
 /// The time between two ends of intervals that takes half as much width as an endless one, in nanoseconds.
 const HALF_WIDTH_NS: f64 = 40e6;
+/// The share of the axis by which an open interval outlasts all others.
+const MARGIN: f64 = 0.04;
 
 pub(super) struct Bar<'a> {
     pub(super) operation: &'a OperationView,
@@ -52,7 +54,7 @@ impl<'a> Scene<'a> {
         for (index, operation) in operations.into_iter().enumerate() {
             let (call, label) = call_of(operation, now);
             let is_open = call.as_ref().is_some_and(|call| call.end.is_none());
-            let span = [share(operation.started_at), if is_open { 1.0 } else { share(end(operation)) }];
+            let span = [share(operation.started_at), if is_open { share(now) + MARGIN } else { share(end(operation)) }];
             scene.bars.push(Bar { operation, span, call: call.as_ref().map(|_| scene.calls.len()), label });
             if let Some(call) = call {
                 scene.order.push(scene.calls.len());
@@ -121,13 +123,38 @@ fn call_of(operation: &OperationView, now: Time) -> (Option<Call>, [String; 2]) 
     (Some(Call { start, end, is_write, value }), label)
 }
 
-/// Returns a time axis that keeps the order of these times and shortens long gaps. It has a margin for open intervals.
+/// Returns a time axis that keeps the order of these times and shortens long gaps.
 fn axis(mut times: Vec<Time>) -> impl Fn(Time) -> f64 {
     times.sort_unstable();
     let width = move |until: Time| {
         let gaps = times.windows(2).filter(|pair| pair[1] <= until).map(|pair| (pair[1].0 - pair[0].0) as f64);
         gaps.map(|gap| gap / (gap + HALF_WIDTH_NS)).sum::<f64>()
     };
-    let total = width(Time(u64::MAX)).max(2.0) * 1.04;
+    let total = width(Time(u64::MAX)).max(2.0) / (1.0 - MARGIN);
     move |at| width(at) / total
+}
+
+#[cfg(test)]
+mod tests {
+    use quorate_core::sim::script::Instruction;
+    use quorate_core::sim::{Action, Setting};
+
+    use super::*;
+    use crate::fixture::{Run, get, put};
+    use crate::views::testing::{crash, split, wait};
+
+    #[test]
+    fn a_failed_write_may_have_no_effect_a_failed_read_is_ignored_and_siblings_fit_no_register() {
+        let (write, read) = (|at, value| put("alice", at, "cart", value), |at| get("bob", at, "cart"));
+        for (actions, calls, is_linearizable) in [
+            (vec![read("A"), crash("A"), write("A", "milk"), read("A"), read("B")], 3, true),
+            (vec![split(&["A", "B"]), write("A", "milk"), write("C", "eggs"), Action::Heal, read("A")], 3, false),
+            (vec![write("A", "milk"); OPERATIONS_MAX + 1], OPERATIONS_MAX, true),
+        ] {
+            let steps = actions.iter().flat_map(|action| [Instruction::Do(action.clone()), wait(6_000)]).collect();
+            let model = Run::new(Setting { nodes: 4, ..Setting::default() }, steps).model;
+            let found = Scene::of(&model, model.playback.now).calls;
+            assert_eq!((found.len(), checker::is_linearizable(&found)), (calls, is_linearizable), "{found:?}");
+        }
+    }
 }

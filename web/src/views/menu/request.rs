@@ -20,7 +20,10 @@ impl Request {
     /// Suggests the key on display, a value that it has not had, and the client's last coordinator if that still runs.
     pub(super) fn suggested(model: &Model, client: &Selection) -> Self {
         let latest = || model.operations.values().rev();
-        let shows_raft = model.stage == StageView::Raft && model.view.strong.is_some();
+        let shows_raft = match model.stage {
+            StageView::Linearization => latest().next().is_some_and(|operation| operation.is_strong),
+            view => view == StageView::Raft && model.view.strong.is_some(),
+        };
         let is_strong = if model.focus.tools.is_some() { model.focus.is_strong } else { shows_raft };
         let recent = latest().find(|operation| operation.is_strong == is_strong).map(|operation| operation.key.clone());
         let key = model.topic.clone().or(recent).unwrap_or_else(|| Key::new("cart").expect("a valid key"));
