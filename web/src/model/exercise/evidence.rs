@@ -1,6 +1,6 @@
 //! Explains a violation from the replays with and without the bug.
 
-use quorate_core::event::{Event, EventKind, OperationKind};
+use quorate_core::event::{Event, EventKind, MessageKind, OperationKind};
 use quorate_core::view::{Endpoint, OperationView, OutcomeView};
 
 use super::checker::Anomaly;
@@ -16,7 +16,7 @@ const MOMENTS_MAX: usize = 8;
 pub(super) fn collect(exercise: &Exercise, anomaly: &Anomaly, buggy: &Replay, correct: &Replay) -> Evidence {
     let (from, at, operations) = (buggy.begin, buggy.world.now(), buggy.world.view().operations);
     let mut moments: Vec<_> =
-        operations.iter().filter_map(response).chain(buggy.events.iter().filter_map(turn)).collect();
+        operations.iter().filter_map(response).chain(buggy.events.iter().filter_map(turning_point)).collect();
     let instead = |operation| outcome_without_bug(operation, buggy, correct);
     let (sentence, instead) = match anomaly {
         Anomaly::LostWrite(write) => (format!("{} was acknowledged, but no disk has it", name(write)), instead(write)),
@@ -36,15 +36,20 @@ pub(super) fn collect(exercise: &Exercise, anomaly: &Anomaly, buggy: &Replay, co
     };
     moments.retain(|moment| moment.at >= from);
     moments.sort_by_key(|moment| moment.at);
-    moments.drain(..moments.len().saturating_sub(MOMENTS_MAX));
-    let is_shown = |event: &&Event| traffic::of_event(&event.kind).is_none_or(|kind| exercise.traffic.contains(&kind));
+    // Of what a node does in one instant, the last counts: a lost disk implies the crash.
+    moments.reverse();
+    moments.dedup_by_key(|moment| (moment.at, moment.lane.clone()));
+    moments.truncate(MOMENTS_MAX);
+    moments.reverse();
+    let is_shown = |event: &&Event| {
+        !matches!(event.kind.message(), Some(MessageKind::Exchange | MessageKind::ExchangeAnswer | MessageKind::Seat))
+            && traffic::of_event(&event.kind).is_none_or(|kind| exercise.traffic.contains(&kind))
+    };
     Evidence {
         sentence: format::sentence(&sentence) + ".",
         without_bug: format!("With the same actions and the right rule, {instead}."),
         from,
         at,
-        operations: operations.iter().filter(|it| it.started_at >= from).map(|it| it.id).collect(),
-        events: buggy.events.iter().filter(|event| turn(event).is_some()).map(|event| event.id).collect(),
         moments,
         trace: buggy.events.iter().filter(is_shown).cloned().collect(),
     }
@@ -81,7 +86,7 @@ fn response(operation: &OperationView) -> Option<Moment> {
 }
 
 /// Describes an event that changes the course of a run.
-fn turn(event: &Event) -> Option<Moment> {
+fn turning_point(event: &Event) -> Option<Moment> {
     let what = match &event.kind {
         EventKind::Crashed => "crashed".into(),
         EventKind::DiskFault { .. } => "lost its disk".into(),
@@ -91,7 +96,7 @@ fn turn(event: &Event) -> Option<Moment> {
             let kind = if *operation == OperationKind::Get { "read" } else { "write" };
             format!("counted {} as a {kind} quorum", format::list(by))
         }
-        EventKind::Repaired { replica, .. } => format!("repaired {replica}’s replica"),
+        EventKind::Repaired { .. } => "started a repair".into(),
         _ => return None,
     };
     Some(Moment { at: event.at, lane: Endpoint::Node(event.node.clone()), sentence: format!("{} {what}.", event.node) })

@@ -70,7 +70,10 @@ impl Exercise {
     pub(super) fn opening(&self, student: &str, has_bug: bool) -> [Command; 2] {
         let seed = xxh64(format!("{} {student}", self.id).as_bytes(), 0);
         let planted = self.setting.planted.filter(|_| has_bug);
-        let setting = Setting { seed, planted, unsparing: true, ..self.setting.clone() }.with_optimistic_writes();
+        // A message that the trace shows as sent must be in flight after a step, not waiting for an fsync.
+        let sync_max = Duration::ZERO;
+        let setting =
+            Setting { seed, planted, sync_max, unsparing: true, ..self.setting.clone() }.with_optimistic_writes();
         let start = (self.start.iter())
             .flat_map(|(action, ms)| [Instruction::Do(action.clone()), Instruction::Wait(Duration::from_millis(*ms))]);
         [

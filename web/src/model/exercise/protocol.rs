@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use quorate_core::event::{Event, EventId};
+use quorate_core::event::Event;
 use quorate_core::sim::Step;
 use quorate_core::time::Time;
 use quorate_core::view::Endpoint;
@@ -137,8 +137,6 @@ pub struct Evidence {
     pub(crate) without_bug: String,
     pub(crate) from: Time,
     pub(crate) at: Time,
-    pub(crate) operations: Vec<u64>,
-    pub(crate) events: Vec<EventId>,
     pub(crate) moments: Vec<Moment>,
     /// The events that the exercise is about.
     pub(crate) trace: Vec<Event>,

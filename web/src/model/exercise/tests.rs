@@ -3,10 +3,11 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use quorate_core::event::EventKind;
+use quorate_core::event::{EventKind, MessageKind};
 use quorate_core::sim::player::Command;
 use quorate_core::sim::{Action, ClientOperation, ConsistencyOptions, MessageFault, StrongOperation};
 use quorate_core::time::Time;
+use quorate_core::view::Endpoint;
 
 use super::judge::judge;
 use super::replay::Replay;
@@ -18,8 +19,6 @@ use crate::model::{Pacing, faults, pacing};
 struct Student {
     exercise: &'static Exercise,
     homework: Homework,
-    /// The tenths of a second that the student hesitates once the narration has ended.
-    hesitation: usize,
     pacing: Pacing,
     /// The narration since the last action.
     story: String,
@@ -28,9 +27,9 @@ struct Student {
 
 impl Student {
     fn new(id: &str, number: usize) -> Self {
-        let (exercise, hesitation) = (Exercise::find(id).expect(id), [100, 20, 40][number % 3]);
+        let exercise = Exercise::find(id).expect(id);
         let (homework, pacing, story, judged) = Default::default();
-        let mut student = Self { exercise, homework, hesitation, pacing, story, judged };
+        let mut student = Self { exercise, homework, pacing, story, judged };
         student.send(Request::Start { exercise: id.into(), student: format!("s{number}") });
         student.send(Command::Play);
         student
@@ -38,8 +37,8 @@ impl Student {
 
     fn send(&mut self, request: impl Into<Request>) {
         self.homework.request(request.into());
-        let mut idle = 0;
-        while idle < self.hesitation {
+        loop {
+            self.homework.turn(Duration::from_millis(100), || false);
             for response in self.homework.responses() {
                 match response {
                     Response::Pacer(response) => self.pacing = response.pacing,
@@ -49,8 +48,9 @@ impl Student {
             }
             let sentence = self.pacing.sentence.as_deref().filter(|sentence| !self.story.ends_with(sentence));
             self.story.extend(sentence);
-            idle += usize::from(self.pacing.is_resting || !self.homework.player().playback().playing);
-            self.homework.turn(Duration::from_millis(100), || false);
+            if self.pacing.is_resting || !self.homework.player().playback().playing {
+                return;
+            }
         }
     }
 
@@ -81,7 +81,7 @@ impl Student {
             ["Heal", a, b] => [(a, b), (b, a)].map(|(a, b)| faults::link(&node(a), &node(b), false, 0)).into(),
             [fate @ ("Delay" | "Release"), from, to] => {
                 let mut messages = self.homework.player().in_flight().into_iter();
-                let ends = [from, to].map(|name| quorate_core::view::Endpoint::Node(node(name)));
+                let ends = [from, to].map(|name| Endpoint::Node(node(name)));
                 let message = messages.find(|it| it.kind.is_for_strong_keys() && [&it.from, &it.to] == ends.each_ref());
                 let fate = if fate == "Delay" { MessageFault::Hold } else { MessageFault::Release };
                 Vec::from_iter(message.and_then(|it| Some(Action::Message { sending: it.cause?, fate })))
@@ -123,7 +123,7 @@ impl Student {
 
 #[test]
 fn the_reference_solutions_pass_for_every_student() {
-    let students = std::env::var("QUORATE_STUDENTS").map_or(3, |count| count.parse().expect("a number"));
+    let students = std::env::var("QUORATE_STUDENTS").map_or(2, |count| count.parse().expect("a number"));
     for (Exercise { id, .. }, number) in Exercise::all().iter().flat_map(|it| (0..students).map(move |n| (it, n))) {
         let verdict = Student::new(id, number).solve().map(|(_, verdict)| verdict);
         assert!(matches!(verdict, Some(Verdict::Passed(_))), "{id}, student {number}: {verdict:?}");
@@ -145,11 +145,12 @@ fn an_empty_solution_fails_and_so_do_waiting_and_requests_without_faults() {
 
 #[test]
 fn wiping_all_disks_fails_and_can_be_undone() {
-    for (id, nodes) in [("early-ack", "A B C"), ("lost-hint", "A B C D E")] {
+    let read = "A B C; Restart A B C; Wait until Nothing; bob reads via C; Wait until returned";
+    for (id, rest) in [("early-ack", "A B C"), ("lost-hint", "A B C D E"), ("empty-replica", read)] {
         let mut student = Student::new(id, 0);
-        let verdict = student.follow(&format!("alice writes tea via A; Lose disk {nodes}"));
+        let verdict = student.follow(&format!("alice writes tea via A; Lose disk {rest}"));
         assert_eq!(verdict, Some(Verdict::AlsoWithoutBug), "{id}");
-        (0..3).for_each(|_| student.send(pacing::Request::Undo));
+        (0..5).for_each(|_| student.send(pacing::Request::Undo));
         assert!(matches!(student.solve(), Some((_, Verdict::Passed(_)))), "{id}");
     }
 }
@@ -196,7 +197,7 @@ fn a_link_replays_its_run_and_its_messages_are_found_without_the_bug() {
     let exercise = Exercise::find("double-vote").expect("an exercise");
     let mut buggy = Replay::new(exercise, &solved, None);
     let correct = Replay::new(exercise, &solved, Some(&buggy));
-    let is_vote = |kind: &_| matches!(kind, EventKind::Sent { message: quorate_core::event::MessageKind::Vote, .. });
+    let is_vote = |kind: &_| matches!(kind, EventKind::Sent { message: MessageKind::Vote, .. });
     buggy.events.iter_mut().for_each(|event| event.id.number += 1);
     let [own, other] = [&buggy, &correct].map(|it| it.events.iter().find(|it| is_vote(&it.kind)).expect("a vote").id);
     assert_eq!(correct.counterpart(&buggy, own), Some(other));

@@ -67,7 +67,7 @@ impl Lookahead {
         while self.found.is_none() && (self.instants % 16 != 1 || !out_of_time()) {
             let horizon = self.from + self.horizon();
             if self.now() >= horizon || self.instants >= INSTANTS_MAX {
-                self.found = self.is_waiting.then(|| Notable::Sentence("Nothing new has happened.".into()));
+                self.found = self.is_waiting.then(|| Notable::Sentence("Nothing notable has happened.".into()));
                 return !self.is_waiting;
             }
             self.advance(horizon);

@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use quorate_core::event::Event;
+use quorate_core::event::{Event, MessageKind};
 use quorate_core::sim::lesson::Traffic;
 use quorate_core::sim::player::{Command, Player, Speed, Update};
 use quorate_core::sim::{Action, Setting, Step};
@@ -125,9 +125,11 @@ impl Pacer {
             // A skip may take several turns, which is no sign of a slow device.
             frame.playback.behind &= !self.pacing.is_auto;
         }
+        // In an exercise, resting means that it is the student's turn.
+        let is_resting = self.pacing.is_resting && (self.exercise.is_none() || self.is_still());
         Some(Response {
             update,
-            pacing: Pacing { can_undo: self.history.can_undo(&self.player), ..self.pacing.clone() },
+            pacing: Pacing { can_undo: self.history.can_undo(&self.player), is_resting, ..self.pacing.clone() },
         })
     }
 
@@ -162,17 +164,23 @@ impl Pacer {
     pub(crate) fn step(&mut self) {
         let (now, mut preview, mut found) = (self.player.world().now(), self.player.preview(), Vec::new());
         let is_followed = |event: &Event| {
-            event.at > now && event.kind.message().is_some_and(|kind| traffic::is_followed(kind, self.view))
+            event.at > now
+                && event
+                    .kind
+                    .message()
+                    .is_some_and(|kind| kind != MessageKind::Seat && traffic::is_followed(kind, self.view))
         };
         let mut end = now + NEAR;
         while preview.player().world().now() < end {
             found.extend(preview.advance(end).into_iter().filter(is_followed));
-            end = found.first().map_or(end, |first| first.at + STEP_OVERSHOOT);
+            end = found.last().map_or(end, |last| (last.at + STEP_OVERSHOOT).min(now + NEAR * 2));
         }
         self.command(Command::Pause);
         self.complete(Command::Seek(end));
-        let sentences: Vec<_> =
-            found.iter().take(3).map(|event| format::sentence(&describe::event(event)) + ".").collect();
+        let sentences: Vec<_> = found[found.len().saturating_sub(3)..]
+            .iter()
+            .map(|event| format::sentence(&describe::event(event)) + ".")
+            .collect();
         self.pacing.sentence =
             Some(if found.is_empty() { "No new message was sent.".into() } else { sentences.join(" ") });
     }
@@ -235,6 +243,9 @@ impl Pacer {
     fn rate(&self, lookahead: &Lookahead) -> Option<Duration> {
         let (now, in_flight) = (self.player.world().now(), self.player.in_flight());
         let is_moving = |message: &MessageView| message.due_at < now + NEAR;
+        if self.pacing.is_resting && self.exercise.is_some() {
+            return Some(NEAR / 2);
+        }
         if self.pacing.is_resting {
             // Routine traffic is slow enough to see, and the gaps in it pass faster. Raft's heartbeats leave none.
             let is_busy = self.view == StageView::Raft || in_flight.iter().any(is_moving);
