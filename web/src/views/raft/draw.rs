@@ -2,15 +2,14 @@
 
 use std::time::Duration;
 
-use quorate_core::event::OperationKind;
 use quorate_core::time::Time;
-use quorate_core::view::{CampaignView, OperationView, OutcomeView};
+use quorate_core::view::CampaignView;
 
 use super::group::{Group, entry_label};
 use super::layout::{LINE, Layout};
 use super::tally::Tally;
-use super::{layers, logs, members, messages, tally};
-use crate::model::{Model, Selection, outcome, raft_log};
+use super::{countdown, layers, logs, members, messages, request, sides, tally};
+use crate::model::{Model, Selection, raft_log};
 use crate::render::draw_list::{Align, Point, Token};
 use crate::render::text_box::{fit, text_width};
 use crate::text::format;
@@ -24,6 +23,9 @@ const VOTES_SHOWN_FOR: Duration = Duration::from_secs(3);
 /// Draws the Raft group.
 pub(super) fn draw(model: &Model, size: Size, now: Time) -> Sheet {
     let Some(group) = Group::of(model) else { return Cluster::notice(model, size, now, &notice(model)) };
+    if model.focus.shows(&layers::SIDES) {
+        return sides::draw(&group, size, now);
+    }
     let has_summary = model.focus.shows(&layers::SUMMARY);
     let (font, tallies, clients) = (size.font(), tally::tallies(&group), idle_clients(model));
     let mut cluster = Cluster::new(model, size, now, words(&group, &tallies));
@@ -40,7 +42,11 @@ pub(super) fn draw(model: &Model, size: Size, now: Time) -> Sheet {
         layout = Layout::new(size, font, group.members.len(), header_lines, strip);
     }
     draw_header(&mut cluster.sheet, &group, &layout, has_summary);
-    logs::draw(&mut cluster.sheet, &group, &layout);
+    if model.focus.shows(&layers::COUNTDOWN) {
+        countdown::draw(&mut cluster.sheet, &group, &layout, now);
+    } else {
+        logs::draw(&mut cluster.sheet, &group, &layout);
+    }
     tally::draw(&mut cluster.sheet, &group, &tallies, layout.tallies, font);
     cluster.finish()
 }
@@ -79,7 +85,8 @@ fn draw_header(sheet: &mut Sheet, group: &Group<'_>, layout: &Layout, has_summar
     }
     let is_shown = group.model.focus.shows(&layers::CLIENT) && !group.model.is_real;
     let Some(operation) = group.request().filter(|_| is_shown) else { return };
-    let (request, (response, colour)) = (describe_request(operation), describe_response(group.model, operation));
+    let (response, colour) = request::response(group.model, operation);
+    let request = format!("Client {} asks {} to {}: ", operation.client, operation.node, request::action(operation));
     let says = format!("{request} {response}");
     let response = fit(&response, font, 700, area.width / 2.0);
     let request = fit(&request, font, 400, area.width - text_width(&response, font, 700) - font);
@@ -89,27 +96,6 @@ fn draw_header(sheet: &mut Sheet, group: &Group<'_>, layout: &Layout, has_summar
     let half = font * LINE / 2.0;
     let (from, to) = (Point::new(area.left, at.y - half), Point::new(area.right(), at.y + half));
     sheet.spots.push(Spot::rect(from, to, says, Selection::Operation(operation.id)));
-}
-
-fn describe_request(operation: &OperationView) -> String {
-    let OperationView { client, node, key, value, .. } = operation;
-    let action = match (operation.operation, value) {
-        (OperationKind::Put, Some(value)) => format!("write {key}={}", format::short(value, 24)),
-        (kind, _) => format!("{} {key}", format::verb(kind)),
-    };
-    format!("Client {client} asks {node} to {action}: ")
-}
-
-fn describe_response(model: &Model, operation: &OperationView) -> (String, Token) {
-    match &operation.outcome {
-        None => ("waiting".into(), Token::Ink2),
-        Some(OutcomeView::Written) => ("acknowledged".into(), Token::Quorum),
-        Some(OutcomeView::Failed { code, .. }) => (format!("failed, {}", code.replace('_', " ")), Token::Lost),
-        Some(OutcomeView::Found(_)) => {
-            let (summary, class) = outcome::summary(operation, &model.operations);
-            (summary, if class == "ok" { Token::Quorum } else { Token::Lost })
-        }
-    }
 }
 
 fn words(group: &Group<'_>, tallies: &[Tally<'_>]) -> Vec<String> {

@@ -4,8 +4,8 @@ use quorate_core::id::NodeId;
 use quorate_core::view::{OutcomeView, RaftMessageContent};
 
 use super::group::{Group, Member, entry_label, refusals, supporters};
-use super::{logs, tally};
-use crate::model::Model;
+use super::{layers, logs, request, sides, tally};
+use crate::model::{Model, raft_log};
 use crate::text::format;
 use crate::views::common::drawing::Facts;
 
@@ -31,6 +31,15 @@ pub(super) fn facts(model: &Model) -> Facts {
     facts.set("response", response.unwrap_or("none"));
     group.members.iter().for_each(|member| member_facts(&mut facts, &group, member));
     election_facts(&mut facts, &group);
+    let older = leader.and_then(|leader| tally::of_older_term(&group, leader));
+    facts.set("older_term_holders", older.map_or(0, |tally| tally.supporters.len()));
+    facts.set("waits", raft_log::waits(group.view).join(" "));
+    let rejected = group.activity.appends.iter().filter(|message| group.is_rejected(message));
+    facts.set("rejected", format::list(&Vec::from_iter(rejected.map(|message| &message.to))));
+    facts.set("result", group.request().map_or_else(|| "none".into(), |last| request::response(model, last).0));
+    if model.focus.shows(&layers::SIDES) {
+        sides::facts(&mut facts, &group);
+    }
     facts
 }
 
@@ -52,6 +61,13 @@ fn member_facts(facts: &mut Facts, group: &Group<'_>, member: &Member<'_>) {
     facts.set(format!("role.{node}"), member.role);
     facts.set(format!("log.{node}"), log(u64::MAX));
     facts.set(format!("committed.{node}"), log(member.state.map_or(0, |state| state.committed)));
+    if let Some(state) = member.state {
+        facts.set(format!("term.{node}"), state.term);
+        facts.set(format!("last.{node}"), state.last);
+    }
+    if let Some(timer) = member.timer {
+        facts.set(format!("timer.{node}"), timer.due_at.since(group.model.playback.now).as_millis());
+    }
     if let Some(entry) = logs::overwritten(group, member) {
         facts.set(format!("overwritten.{node}"), entry_label(&entry.content));
     }

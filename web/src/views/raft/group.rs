@@ -5,7 +5,7 @@ use quorate_core::id::NodeId;
 use quorate_core::sim::player::Speed;
 use quorate_core::view::{
     CampaignView, ContentView, ElectionTimerView, EntryView, OperationView, ProcessState, RaftActivityView,
-    RaftMemberView, RaftRole, StepView, StrongView, VoteDecision,
+    RaftMemberView, RaftMessageContent, RaftMessageView, RaftRole, StepView, StrongView, VoteDecision,
 };
 
 use crate::model::Model;
@@ -145,6 +145,15 @@ impl<'a> Group<'a> {
     /// Returns true if time passes slowly enough to follow single messages.
     pub(super) fn is_slow(&self) -> bool {
         !self.model.playback.playing || self.model.playback.speed < Speed::Real
+    }
+
+    /// Returns true if a follower has received entries from its leader, and has not appended them.
+    pub(super) fn is_rejected(&self, message: &RaftMessageView) -> bool {
+        let RaftMessageContent::Entries { last } = message.content else { return false };
+        let Some((leader, follower)) = self.member(&message.from).zip(self.member(&message.to)) else { return false };
+        let term = |member: &Member<'_>| member.entry(last).map(|entry| entry.term);
+        let follows = |state: &RaftMemberView| state.leader.as_ref() == Some(leader.node) && state.committed < last;
+        message.lost_at.is_none() && follower.live().is_some_and(follows) && term(follower) != term(leader)
     }
 
     /// Returns the latest request for a strong key.

@@ -14,6 +14,13 @@ pub(super) const VOTES: Layer = Layer { name: "votes", label: Some("Votes"), is_
 pub(super) const REPLICATION: Layer = Layer { name: "replication", label: Some("Replication"), is_default: true };
 /// The latest request of a client, and its response.
 pub(super) const CLIENT: Layer = Layer { name: "client", label: None, is_default: true };
+/// The election timers as bars, instead of the logs.
+pub(super) const COUNTDOWN: Layer = Layer { name: "countdown", label: None, is_default: false };
+/// Each member's own commit index, which may lag behind the leader's.
+pub(super) const COMMIT_INDEX: Layer = Layer { name: "commit_index", label: None, is_default: false };
+/// An eventual and a strong key on both sides of a partition, instead of all other layers.
+pub(super) const SIDES: Layer = Layer { name: "sides", label: None, is_default: false };
 
 /// Every layer.
-pub(super) const ALL: [Layer; 6] = [SUMMARY, TIMERS, HEARTBEATS, VOTES, REPLICATION, CLIENT];
+pub(super) const ALL: [Layer; 9] =
+    [SUMMARY, TIMERS, HEARTBEATS, VOTES, REPLICATION, CLIENT, COUNTDOWN, COMMIT_INDEX, SIDES];

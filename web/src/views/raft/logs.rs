@@ -7,7 +7,7 @@ use quorate_core::view::{ContentView, EntryView, RaftRole};
 
 use super::group::{Group, Member, entry_label};
 use super::layout::{LINE, Layout};
-use super::members;
+use super::{layers, members};
 use crate::model::{Selection, raft_log};
 use crate::render::area::Area;
 use crate::render::draw_list::{Align, DrawList, Point, Style, Token};
@@ -84,11 +84,7 @@ pub(super) fn draw(sheet: &mut Sheet, group: &Group<'_>, layout: &Layout) {
         let at = Point::new(columns.left_of(index) + (columns.pitch - font * 0.3) / 2.0, heading);
         sheet.list.label(at, fit(&index.to_string(), font, 400, columns.pitch), font, 400, Align::Middle, Token::Ink3);
     }
-    for (row, member) in (0_u32..).zip(&group.members) {
-        let middle = area.top + font * LINE + (f64::from(row) + 0.5) * layout.row;
-        if middle + layout.row / 2.0 > area.bottom() + 1.0 {
-            break;
-        }
+    for (middle, member) in layout.rows().zip(&group.members) {
         let at = Point::new(area.left + radius, middle);
         node_badge::draw(&mut sheet.list, group.model, member.node, at, radius);
         sheet.spots.push(Spot::disc(at, radius, members::describe(member), Selection::Node(member.node.clone())));
@@ -115,6 +111,7 @@ fn draw_row(sheet: &mut Sheet, group: &Group<'_>, member: &Member<'_>, columns: 
         list.label(Point::new(left, row.center().y), text, font, 400, Align::Start, colour);
     };
     let Some(state) = member.state else { return remark(&mut sheet.list, columns.stub, "log not known", Token::Ink3) };
+    let shows_own_commit = group.model.focus.shows(&layers::COMMIT_INDEX);
     let selects = || Selection::Node(member.node.clone());
     let (log, stub) = (cell(columns.stub, row.right() - columns.stub), cell(columns.stub, font * 1.2));
     sheet.list.push(log.rounded(font * 0.4), Style::stroke(Token::Fainter, 1.0));
@@ -125,7 +122,8 @@ fn draw_row(sheet: &mut Sheet, group: &Group<'_>, member: &Member<'_>, columns: 
     for index in columns.indices.clone().filter(|index| *index <= state.last) {
         let area = cell(columns.left_of(index), columns.pitch - font * 0.3);
         let says = if let Some(entry) = member.entry(index) {
-            draw_entry(&mut sheet.list, entry, is_committed(group, entry), area, font);
+            let is_solid = if shows_own_commit { index <= state.committed } else { is_committed(group, entry) };
+            draw_entry(&mut sheet.list, entry, is_solid, area, font);
             raft_log::describe_entry(state, entry)
         } else {
             sheet.list.push(area.rounded(font * 0.4), Style::fill(Token::Fainter));
@@ -136,6 +134,8 @@ fn draw_row(sheet: &mut Sheet, group: &Group<'_>, member: &Member<'_>, columns: 
     let (left, last) = (columns.left_of(state.last + 1), member.entry(state.last));
     if let Some(entry) = overwritten(group, member).filter(|entry| columns.indices.contains(&entry.index)) {
         draw_overwritten(&mut sheet.list, entry, cell(left, (row.right() - left).min(font * REMARK)), font);
+    } else if shows_own_commit {
+        remark(&mut sheet.list, left + font * 0.3, &format!("commit index {}", state.committed), Token::Ink2);
     } else if last.is_some_and(|last| columns.indices.contains(&last.index) && !is_committed(group, last)) {
         remark(&mut sheet.list, left + font * 0.3, "uncommitted", Token::Ink2);
     } else if state.last < group.view.committed() {
@@ -144,7 +144,7 @@ fn draw_row(sheet: &mut Sheet, group: &Group<'_>, member: &Member<'_>, columns: 
 }
 
 /// Returns true if any member knows that an entry is committed.
-fn is_committed(group: &Group<'_>, entry: &EntryView) -> bool {
+pub(super) fn is_committed(group: &Group<'_>, entry: &EntryView) -> bool {
     group.members.iter().any(|member| {
         member.state.is_some_and(|state| state.committed >= entry.index)
             && member.entry(entry.index).is_some_and(|own| own.term == entry.term)

@@ -9,7 +9,7 @@ use quorate_core::view::{CampaignView, RaftRole, VoteDecision};
 use super::group::{Group, Member};
 use super::layers;
 use super::layout::Circle;
-use crate::model::raft_log;
+use crate::model::{NodeStatus, raft_log};
 use crate::render::area::Area;
 use crate::render::draw_list::{Shape, Style, Token};
 use crate::render::labels::Line;
@@ -43,7 +43,8 @@ pub(super) fn draw(cluster: &mut Cluster<'_>, group: &Group<'_>, area: Area, ele
     }
     for (member, &(at, side)) in group.members.iter().zip(&circle.places) {
         let note = fault_note(group, member).or_else(|| vote_note(member, election));
-        let note = note.or_else(|| timer_note(group, member, now)).unwrap_or((Vec::new(), Token::Ink2));
+        let mut note = note.or_else(|| timer_note(group, member, now)).unwrap_or((Vec::new(), Token::Ink2));
+        note.0.extend(suspicion(group, member).filter(|_| !cluster.is_scripted()));
         let gap = circle.timer_radius + font * if side == 0.0 { 0.3 } else { 0.5 };
         _ = captions(group, member, note, font)
             .iter()
@@ -94,6 +95,12 @@ fn fault_note(group: &Group<'_>, member: &Member<'_>) -> Option<Note> {
     Some((vec![note], Token::Lost))
 }
 
+/// Explains the question mark on a running member, which comes from gossip and plays no part in Raft.
+fn suspicion(group: &Group<'_>, member: &Member<'_>) -> Option<String> {
+    let (status, _) = group.model.standing(group.model.node(member.node).filter(|_| member.is_running)?);
+    matches!(status, NodeStatus::Suspected | NodeStatus::Dead).then(|| "? gossip suspects it".into())
+}
+
 /// States a member's part in an election. A refusal says more than a vote, so it comes first.
 fn vote_note(member: &Member<'_>, election: &[&CampaignView]) -> Option<Note> {
     member.live()?;
@@ -124,6 +131,8 @@ fn vote_note(member: &Member<'_>, election: &[&CampaignView]) -> Option<Note> {
 
 /// Gives the time that is left, unless it changes too fast to read.
 fn timer_note(group: &Group<'_>, member: &Member<'_>, now: Time) -> Option<Note> {
-    let timer = member.timer.filter(|_| group.model.focus.shows(&layers::TIMERS) && group.is_slow())?;
+    let focus = &group.model.focus;
+    let timer =
+        member.timer.filter(|_| focus.shows(&layers::TIMERS) && !focus.shows(&layers::COUNTDOWN) && group.is_slow())?;
     Some((vec![format!("timer: {} ms", timer.due_at.since(now).as_millis())], Token::Ink3))
 }

@@ -66,6 +66,10 @@ fn append(group: &Group<'_>, message: &RaftMessageView, now: Time) -> Option<Mes
             let is_latest = leader.state.is_some_and(|state| state.last == last);
             let is_recent = focus.step_start.is_some() || now.since(message.due_at) < ENTRIES_SHOWN_FOR;
             let entry = leader.entry(last).filter(|_| is_latest && is_recent)?;
+            if group.is_rejected(message) {
+                let style = Style::stroke(Token::Lost, 2.0);
+                return Some(Message::delivered(to, from, style, Label::Content("rejected".into())));
+            }
             let is_awaited = matches!(&entry.wait, Some(WaitView::Votes { of, .. }) if of.contains(to));
             let is_saved = group.view.member(to).is_some_and(|state| state.saved >= last);
             if is_saved && !is_awaited && message.lost_at.is_none() {
@@ -86,9 +90,10 @@ fn append(group: &Group<'_>, message: &RaftMessageView, now: Time) -> Option<Mes
 /// Returns a Raft message in flight, if it belongs to a layer that is shown.
 fn moving(group: &Group<'_>, arrow: &Arrow, now: Time) -> Option<Message> {
     let (Endpoint::Node(from), Endpoint::Node(to)) = (&arrow.from, &arrow.to) else { return None };
+    // The send times differ if the message has waited for an fsync.
     let message = group.activity.in_flight.iter().find(|seen| {
         let end = seen.lost_at.unwrap_or(seen.due_at);
-        (&seen.from, &seen.to, seen.sent_at, Some(end)) == (from, to, arrow.sent_at, arrow.end.at())
+        (&seen.from, &seen.to, Some(end)) == (from, to, arrow.end.at())
     })?;
     let (focus, is_scripted) = (&group.model.focus, group.model.focus.step_start.is_some());
     let is_in_focus = |candidate| !is_scripted || focus.nodes.is_empty() || focus.nodes.contains(candidate);

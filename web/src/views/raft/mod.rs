@@ -2,6 +2,7 @@
 
 pub mod comparison;
 pub(crate) mod comparison_pane;
+mod countdown;
 mod draw;
 mod facts;
 mod group;
@@ -10,6 +11,8 @@ mod layout;
 mod logs;
 mod members;
 mod messages;
+mod request;
+mod sides;
 mod tally;
 #[cfg(test)]
 mod tests;

@@ -6,8 +6,8 @@ use quorate_core::id::NodeId;
 use quorate_core::view::{CampaignView, ContentView, EntryView, RaftMemberView, RaftRole, VoteDecision, WaitView};
 
 use super::group::{Group, entry_label, refusals, supporters};
-use super::layers;
 use super::layout::{LINE, TALLY};
+use super::{layers, logs};
 use crate::model::raft_log;
 use crate::render::area::Area;
 use crate::render::draw_list::{Align, Point, Shape, Style, Token};
@@ -34,7 +34,9 @@ pub(super) fn tallies<'a>(group: &Group<'a>) -> Vec<Tally<'a>> {
     let (mut pending, mut committed) = (Vec::new(), None);
     if focus.shows(&layers::REPLICATION) {
         let leaders = group.view.seats.iter().filter(|state| state.role == RaftRole::Leader);
-        pending.extend(leaders.filter_map(|leader| of_pending(group, leader)));
+        pending.extend(
+            leaders.flat_map(|leader| of_older_term(group, leader).into_iter().chain(of_pending(group, leader))),
+        );
         committed = of_committed(group).filter(|_| pending.is_empty());
     }
     let mut campaigns = if focus.shows(&layers::VOTES) { group.election() } else { Vec::new() };
@@ -91,20 +93,25 @@ pub(super) fn reason(decision: &VoteDecision, candidate: &NodeId) -> String {
     }
 }
 
-/// Counts the acks that a leader has for its first uncommitted entry.
+/// Counts the acks that a leader has for the first uncommitted entry of its term.
 pub(super) fn of_pending<'a>(group: &Group<'a>, leader: &'a RaftMemberView) -> Option<Tally<'a>> {
-    let (entry, wait) = leader.log.iter().find_map(|entry| Some((entry, entry.wait.as_ref()?)))?;
-    let (supporters, detail) = match wait {
-        WaitView::Votes { needed, of } => {
-            let mut acked: Vec<_> =
-                group.voters().map(|member| member.node).filter(|node| !of.contains(node)).collect();
-            acked.sort_by_key(|node| **node != leader.node);
-            (acked, format!("{} waits for {}", leader.node, raft_log::more_acks(*needed)))
-        }
-        WaitView::OlderTerm => (holders(group, entry), format!("waits for an entry of term {}", leader.term)),
-    };
-    let title = format!("{} is not committed", label(entry));
-    Some(Tally { supporters, refused: 0, title, detail, colour: Token::Ink2 })
+    let entry = leader.log.iter().find(|entry| entry.wait.is_some() && entry.term == leader.term)?;
+    let WaitView::Votes { needed, of } = entry.wait.as_ref()? else { return None };
+    let mut supporters: Vec<_> = group.voters().map(|member| member.node).filter(|node| !of.contains(node)).collect();
+    supporters.sort_by_key(|node| **node != leader.node);
+    let detail = format!("{} waits for {}", leader.node, raft_log::more_acks(*needed));
+    Some(uncommitted(entry, supporters, detail))
+}
+
+/// Counts the members that have a leader's last uncommitted entry of an older term. No count commits it.
+pub(super) fn of_older_term<'a>(group: &Group<'a>, leader: &RaftMemberView) -> Option<Tally<'a>> {
+    let is_pending = |entry: &&EntryView| entry.term < leader.term && !logs::is_committed(group, entry);
+    let entry = leader.log.iter().filter(|entry| entry.wait.is_some()).rfind(is_pending)?;
+    Some(uncommitted(entry, holders(group, entry), format!("waits for an entry of term {}", leader.term)))
+}
+
+fn uncommitted<'a>(entry: &EntryView, supporters: Vec<&'a NodeId>, detail: String) -> Tally<'a> {
+    Tally { supporters, refused: 0, title: format!("{} is not committed", label(entry)), detail, colour: Token::Ink2 }
 }
 
 /// Counts the members that have the latest committed write.

@@ -3,11 +3,12 @@
 use std::time::Duration;
 
 use quorate_core::id::NodeId;
+use quorate_core::sim::script::Instruction;
 use quorate_core::sim::{Action, CrashEffect, Setting, StrongOperation, World};
 use quorate_core::view::{ClusterView, RaftActivityView, RaftMessageContent, RaftRole, StrongView, VoteDecision};
 
 use super::DRAWING;
-use crate::fixture::node;
+use crate::fixture::{Run, key, node};
 use crate::model::{Model, Selection};
 use crate::render::text_box::layout_problems;
 use crate::views::common::drawing::Size;
@@ -167,6 +168,29 @@ fn a_deposed_leader_shows_the_entry_that_it_lost() {
     assert_eq!(["A", "B", "C"].map(|name| fact(&world, &format!("overwritten.{name}"))), ["x=3", "", ""]);
     assert!(fact(&world, "log.A").starts_with("no-op") && shows(&world, "overwritten"));
     assert_readable(&model(&world));
+}
+
+#[test]
+fn a_vote_request_is_drawn_in_flight_although_it_has_waited_for_the_disk() {
+    let wait = Instruction::Wait(Duration::from_millis(15));
+    let mut setting = Setting::playground();
+    [setting.network.latency_min, setting.network.latency_max] = [Duration::from_millis(30); 2];
+    let run = Run::new(setting, vec![Instruction::Do(Action::Elect { node: node("B") }), wait]);
+    assert!(sheet(&run.model, SIZES[5]).list.words().any(|word| word == "vote?"));
+}
+
+#[test]
+fn the_sign_of_suspicion_is_explained_and_every_layer_is_readable_in_a_partition() {
+    let mut world = cluster(5);
+    world.apply(&split(&["C"]));
+    put(&mut world, "x", &"long ".repeat(20));
+    world.run_until(world.now() + Duration::from_secs(10));
+    assert!(shows(&world, "? gossip suspects it"));
+    let mut model = model(&world);
+    for layer in DRAWING.layers {
+        (model.topic, model.focus.layers) = (Some(key("x")), Some([layer.name.into()].into()));
+        assert_readable(&model);
+    }
 }
 
 #[test]
