@@ -26,7 +26,7 @@ const shows = (page, step) => page.locator(`.demo[data-state="still"][data-step=
 const crashed = (page, count) => page.waitForFunction((count) => document.querySelectorAll(".node.crashed").length === count, count);
 
 test("a demo forks at an action, returns by Undo, Back and Next, and hands its fork to the sandbox", () =>
-  visit(PROJECTOR, "#demo=raft&step=2", async (page) => {
+  visit(PROJECTOR, "#demo=raft-elections&slide=4", async (page) => {
     const scripted = await page.locator(".demo-sentence").textContent();
     await touch(page, "Node A", "Crash");
     await page.locator(".narration", { hasText: /crash/ }).waitFor();
@@ -34,11 +34,11 @@ test("a demo forks at an action, returns by Undo, Back and Next, and hands its f
     await crashed(page, 2);
     await button(page, "Undo").click();
     await crashed(page, 1);
-    for (const [name, step] of [["Undo", 2], ["Back", 2], ["Next", 3]]) {
+    for (const [name, step] of [["Undo", 4], ["Back", 4], ["Next", 5]]) {
       await button(page, name).click();
       await shows(page, step);
       await crashed(page, 0);
-      assert.equal((await page.locator(".demo-sentence").textContent()) === scripted, step === 2, name);
+      assert.equal((await page.locator(".demo-sentence").textContent()) === scripted, step === 4, name);
       assert.deepEqual(await page.locator(".demo-problem").allTextContents(), []);
       await touch(page, "Node C", "Crash");
       await crashed(page, 1);
@@ -63,7 +63,7 @@ test("on a phone, each menu is accessible, within the window and clear of its su
   }));
 
 test("the keyboard reaches spots and their menus without leaving the step", () =>
-  visit(PROJECTOR, "#demo=raft&step=2", async (page) => {
+  visit(PROJECTOR, "#demo=raft-elections&slide=4", async (page) => {
     await page.locator(".spot[tabindex='0']").focus();
     for (const [key, focused] of [
       ["ArrowRight", '[data-spot="Node B"]'],
@@ -77,7 +77,7 @@ test("the keyboard reaches spots and their menus without leaving the step", () =
       await page.locator(`${focused}:focus`).waitFor();
     }
     await page.keyboard.press("Control+z");
-    await shows(page, 2);
+    await shows(page, 4);
   }));
 
 test("a client's menu takes typed text, and rejects an empty key", () =>

@@ -135,7 +135,7 @@ mod tests {
     fn a_short_query_ranks_the_intended_entry_first() {
         for (typed, best) in [
             ("tour", Taken::Shortcut(Shortcut::Demos)),
-            ("demo raft", Taken::Demo("raft")),
+            ("demo raft safety", Taken::Demo("raft-safety")),
             ("consistent hashing", Taken::Demo("consistent-hashing")),
             ("light", Taken::Shortcut(Shortcut::Theme)),
             ("  NEW run ", Taken::Shortcut(Shortcut::NewRun)),
