@@ -64,12 +64,12 @@ mod tests {
     use super::*;
 
     fn call() -> impl Strategy<Value = Call> {
-        (0..8_u64, option::weighted(0.9, 0..4_u64), any::<bool>(), option::weighted(0.8, 0..2)).prop_map(
+        (0..8_u64, option::weighted(0.9, 0..4_u64), any::<bool>(), option::weighted(0.8, 0..2_u8)).prop_map(
             |(start, length, is_write, value)| Call {
                 start,
                 end: length.map(|length| start + length),
                 is_write,
-                value: value.map(|it| it.to_string()),
+                value: value.map(|it: u8| it.to_string()),
             },
         )
     }
