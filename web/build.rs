@@ -7,7 +7,7 @@ const SOURCES: [&str; 3] = ["../core/src", "exercises", "src/model/exercise"];
 
 fn main() -> io::Result<()> {
     let mut text = Vec::new();
-    for source in SOURCES.into_iter().filter(|source| Path::new(source).exists()) {
+    for source in SOURCES {
         println!("cargo::rerun-if-changed={source}");
         append(Path::new(source), &mut text)?;
     }

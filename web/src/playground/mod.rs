@@ -8,6 +8,7 @@ mod exercise;
 pub mod export;
 pub mod files;
 mod frame;
+mod grade;
 pub mod lesson;
 pub mod msg;
 pub mod palette;

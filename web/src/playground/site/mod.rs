@@ -16,12 +16,14 @@ use super::demo::page::DemoPage;
 use super::demo::source;
 use super::demo::url::{DemoLink, is_handout};
 use super::exercise::ExercisePage;
+use super::grade::page::GradePage;
 use crate::platform::browser::{address, is_embedded, read};
 
 /// The page that an address leads to. `boot.js` has the same rule for the start page.
 #[derive(Clone, Debug, PartialEq, Eq)]
 enum Route {
     Start,
+    Grade,
     Demo(DemoLink),
     Handout(String),
     Exercise,
@@ -36,6 +38,7 @@ impl Route {
             Some(link) => Self::Demo(redirect(&link)),
             None if fragment.starts_with("#exercise=") => Self::Exercise,
             None if !is_embedded && ["", "#demos"].contains(&fragment) => Self::Start,
+            None if fragment == "#grade" => Self::Grade,
             None => Self::Sandbox,
         }
     }
@@ -73,8 +76,8 @@ impl Component for Site {
         let link = context.link().clone();
         let dropped = EventListener::new_with_options(&window(), "drop", options, move |event| {
             let files = event.dyn_ref::<DragEvent>().and_then(DragEvent::data_transfer).and_then(|data| data.files());
-            // The sandbox opens files itself.
-            if let Some(file) = files.and_then(|files| files.get(0)).filter(|_| current_route() != Route::Sandbox) {
+            let page_opens_files = matches!(current_route(), Route::Sandbox | Route::Grade);
+            if let Some(file) = files.and_then(|files| files.get(0)).filter(|_| !page_opens_files) {
                 event.prevent_default();
                 let link = link.clone();
                 read(&file, move |text| link.send_message(Msg::DemoFile(text.unwrap_or_default())));
@@ -108,6 +111,7 @@ impl Component for Site {
                 <DemoPage key={format!("{} {}", link.source, self.files)} link={link.clone()} navigations={self.navigations} />
             },
             Route::Exercise => html! { <ExercisePage key={self.navigations} /> },
+            Route::Grade => html! { <GradePage /> },
             Route::Sandbox => html! { <App on_demo={context.link().callback(Msg::DemoFile)} /> },
         }
     }

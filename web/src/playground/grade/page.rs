@@ -1,0 +1,155 @@
+//! The page's component: it takes the input, and sends the Worker one submission at a time.
+
+use gloo::events::{EventListener, EventListenerOptions};
+use gloo::timers::callback::Timeout;
+use gloo::utils::{document, window};
+use wasm_bindgen::JsCast;
+use wasm_bindgen_futures::JsFuture;
+use web_sys::{File, FileList, HtmlInputElement, HtmlTextAreaElement, TextDecoder};
+use yew::prelude::*;
+
+use super::gradebook::Gradebook;
+use super::results::{self, Action, Filter};
+use super::table::{self, Table};
+use crate::components::icon;
+use crate::model::exercise::{Request, Response};
+use crate::model::solution_link::BUILD;
+use crate::platform::browser::{focus_on, save};
+use crate::platform::worker::{HOMEWORK, Link};
+
+const REPLAY_TIMEOUT_MS: u32 = 60_000;
+const FILE_BYTES_MAX: f64 = 32e6;
+const NO_LINKS: &str = "No solution link was found. Each contains “#exercise=”. Paste the addresses, not their labels.";
+const NO_WORKER: &str = "The simulator could not be loaded. Check the connection, and grade again.";
+
+pub(crate) enum Msg {
+    Files(Option<FileList>),
+    Text(Result<String, &'static str>),
+    /// `None` if the Worker crashed or timed out.
+    Worker(Option<Box<Response>>),
+    Results(Action),
+}
+
+#[derive(Default)]
+pub(crate) struct GradePage {
+    list: NodeRef,
+    book: Option<Gradebook>,
+    filter: Filter,
+    error: &'static str,
+    worker: Option<Link>,
+    /// Set while a replay is in progress.
+    timeout: Option<Timeout>,
+    _drop_listener: Option<EventListener>,
+}
+
+impl GradePage {
+    /// Terminates the Worker, so that no late verdict arrives, and starts another if there is work left.
+    fn restart(&mut self, context: &Context<Self>) {
+        (self.worker, self.timeout) = (None, None);
+        if self.book.as_ref().and_then(Gradebook::pending).is_some() {
+            let link = context.link().clone();
+            self.worker = Link::open(HOMEWORK, move |response| link.send_message(Msg::Worker(response))).ok();
+            self.error = if self.worker.is_none() { NO_WORKER } else { "" };
+        }
+    }
+
+    fn receive(&mut self, context: &Context<Self>, response: Option<&Response>) {
+        let (Some(book), Some(worker)) = (&mut self.book, &self.worker) else { return };
+        match response {
+            Some(Response::Ready) => {}
+            Some(Response::Graded(verdict)) => book.record(Some(verdict)),
+            Some(_) => return,
+            None if self.timeout.is_some() => book.record(None),
+            None => return self.error = NO_WORKER,
+        }
+        let Some(submission) = response.and(book.pending()) else { return self.restart(context) };
+        worker.say(&Request::Grade(submission.clone()));
+        let link = context.link().clone();
+        self.timeout = Some(Timeout::new(REPLAY_TIMEOUT_MS, move || link.send_message(Msg::Worker(None))));
+    }
+}
+
+impl Component for GradePage {
+    type Message = Msg;
+    type Properties = ();
+
+    fn create(context: &Context<Self>) -> Self {
+        document().set_title("Grade homework · Quorate");
+        let (link, options) = (context.link().clone(), EventListenerOptions::enable_prevent_default());
+        let listener = EventListener::new_with_options(&window(), "drop", options, move |event| {
+            let files = event.dyn_ref::<DragEvent>().and_then(DragEvent::data_transfer).and_then(|data| data.files());
+            if files.as_ref().is_some_and(|files| files.length() > 0) {
+                event.prevent_default();
+                link.send_message(Msg::Files(files));
+            }
+        });
+        Self { _drop_listener: Some(listener), ..Self::default() }
+    }
+
+    fn update(&mut self, context: &Context<Self>, msg: Msg) -> bool {
+        match (msg, &mut self.book) {
+            (Msg::Files(Some(files)), _) if files.length() > 1 => self.error = "Drop one file at a time.",
+            (Msg::Files(files), _) => {
+                let Some(file) = files.and_then(|files| files.get(0)) else { return false };
+                context.link().send_future(async move { Msg::Text(read(&file).await) });
+            }
+            (Msg::Text(text), _) => {
+                let table = text.and_then(|text| Table::read(&text).ok_or(NO_LINKS));
+                self.error = table.as_ref().err().copied().unwrap_or_default();
+                (self.book, self.filter) = (table.ok().map(Gradebook::new), Filter::default());
+                self.restart(context);
+                focus_on("#grade-results");
+            }
+            (Msg::Worker(response), _) => self.receive(context, response.as_deref()),
+            (Msg::Results(Action::Filter(filter)), _) => self.filter = filter,
+            (Msg::Results(Action::IdColumn(column)), Some(book)) => {
+                book.set_id_column(column);
+                self.filter = Filter::default();
+            }
+            (Msg::Results(Action::Download), Some(book)) => save("quorate-grades.csv", &book.to_csv()),
+            (Msg::Results(_), None) => {}
+        }
+        true
+    }
+
+    fn view(&self, context: &Context<Self>) -> Html {
+        let (link, list) = (context.link(), self.list.clone());
+        let text = move || list.cast::<HtmlTextAreaElement>().map(|list| list.value()).unwrap_or_default();
+        let choose =
+            link.callback(|event: Event| Msg::Files(event.target_unchecked_into::<HtmlInputElement>().files()));
+        // Otherwise, choosing the same file again would fire no event.
+        let reset = |event: MouseEvent| event.target_unchecked_into::<HtmlInputElement>().set_value("");
+        html! {<div class="grade">
+            <header class="site-header">
+                <a class="site-name" href="#">{icon::logo()}<span>{"Quorate"}</span></a>
+                <nav aria-label="Site"><a href="#demos">{"Course"}</a><a href="./manual/docs/grading.html">{"Help"}</a></nav>
+                <span class="quiet-text">{"Build "}{BUILD}</span>
+            </header>
+            <main>
+                <h1>{"Grade homework"}</h1>
+                <p>{"Each solution is replayed in this browser, with the bug and without it. Nothing is uploaded."}</p>
+                <label for="grade-list">{"Paste solution links or spreadsheet rows, or drop a CSV file"}</label>
+                <textarea id="grade-list" ref={&self.list} wrap="off" spellcheck="false"
+                    placeholder="Ada Lovelace, 1815, …#exercise=early-ack&student=1815&solution=…" />
+                <div class="grade-bar">
+                    <button class="button" onclick={link.callback(move |_| Msg::Text(Ok(text())))}>{"Grade"}</button>
+                    <label class="button quiet">
+                        {"Choose a CSV file"}<input class="spoken" type="file" onclick={reset} onchange={choose} />
+                    </label>
+                    <p class="bad" role="alert">{self.error}</p>
+                </div>
+                if let Some(book) = &self.book { {results::view(book, self.filter, &link.callback(Msg::Results))} }
+            </main>
+        </div>}
+    }
+}
+
+async fn read(file: &File) -> Result<String, &'static str> {
+    const UNREADABLE: &str = "The browser cannot read this file. Save it as CSV, and choose it again.";
+    if file.size() > FILE_BYTES_MAX {
+        return Err("The file is larger than 32 MB. Split it, and grade each part.");
+    }
+    let bytes = js_sys::Uint8Array::new(&JsFuture::from(file.array_buffer()).await.or(Err(UNREADABLE))?).to_vec();
+    let decoder = TextDecoder::new_with_label(table::encoding(&bytes)?);
+    decoder.and_then(|decoder| decoder.decode_with_u8_array(&bytes)).or(Err(UNREADABLE))
+}

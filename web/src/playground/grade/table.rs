@@ -1,0 +1,131 @@
+//! Reads tables as spreadsheets save them, and writes CSV that they open safely.
+
+use csv_core::{ReadFieldResult, ReaderBuilder};
+
+use super::links;
+
+/// A tie goes to the last.
+const DELIMITERS: [u8; 4] = *b"|,;\t";
+/// Excel spills a longer cell into the next row.
+const CELL_BYTES_MAX: usize = 32_000;
+/// Excel shows longer numbers in scientific notation.
+const NUMBER_DIGITS_MAX: usize = 11;
+
+/// A row's cells without their solution links, and those links.
+pub(super) struct Row {
+    pub(super) cells: Vec<String>,
+    pub(super) links: Vec<String>,
+}
+
+/// A rectangular table without empty rows or columns.
+pub(super) struct Table {
+    /// The text above the header.
+    pub(super) title: String,
+    pub(super) header: Vec<String>,
+    pub(super) rows: Vec<Row>,
+    delimiter: u8,
+}
+
+impl Table {
+    /// Reads a CSV file or a pasted list. Returns `None` if it has no solution link.
+    pub(super) fn read(text: &str) -> Option<Self> {
+        let (delimiter, text) = match text.trim_start_matches('\u{feff}').as_bytes() {
+            [b's', b'e', b'p', b'=', delimiter, rest @ ..] => (*delimiter, rest),
+            text => (DELIMITERS.into_iter().max_by_key(|delimiter| fit(&records(text, *delimiter, true)))?, text),
+        };
+        let mut records = records(text, delimiter, true);
+        let link_column = |record: &[String]| record.iter().position(|cell| !links::split(cell).1.is_empty());
+        let (first, column) = records.iter().enumerate().find_map(|(row, record)| Some((row, link_column(record)?)))?;
+        // The header names the column of links. A title has fewer cells, and a student's row may hold a numeric ID.
+        let is_header = |record: &Vec<String>| {
+            record.get(column).is_some_and(|cell| is_filled(cell))
+                && record.iter().filter(|cell| is_filled(cell)).count() * 2 > records[first].len().min(2)
+                && !record.iter().any(|cell| cell.len() > 2 && cell.parse::<u64>().is_ok())
+        };
+        let body = records.split_off(records[..first].iter().position(is_header).map_or(0, |row| row + 1));
+        let names = records.pop().unwrap_or_default();
+        let mut rows: Vec<Row> = body.iter().map(|record| Row::of(record)).collect();
+        let is_used =
+            |column: &usize| rows.iter().any(|row| row.cells.get(*column).is_some_and(|cell| is_filled(cell)));
+        let columns: Vec<usize> = (0..body.iter().map(Vec::len).max()?).filter(is_used).collect();
+        for row in &mut rows {
+            row.cells = columns.iter().map(|column| row.cells.get(*column).cloned().unwrap_or_default()).collect();
+        }
+        let name = |column: usize| names.get(column).filter(|name| is_filled(name)).cloned();
+        let header = columns.iter().map(|column| name(*column).unwrap_or_else(|| format!("Column {}", column + 1)));
+        Some(Self { title: records.concat().join(" "), header: header.collect(), rows, delimiter })
+    }
+
+    /// Formats one line of CSV. A spreadsheet that saved semicolons also expects them.
+    pub(super) fn csv_line<'a>(&self, cells: impl Iterator<Item = &'a str>) -> String {
+        let cells: Vec<String> = cells.map(quote).collect();
+        cells.join(if self.delimiter == b';' { ";" } else { "," }) + "\r\n"
+    }
+}
+
+impl Row {
+    fn of(record: &[String]) -> Self {
+        let (cells, links): (_, Vec<_>) = record.iter().map(|cell| links::split(cell)).unzip();
+        let mut links = links.concat();
+        // HTML and mail repeat a link as its own label.
+        links.dedup();
+        Self { cells, links }
+    }
+}
+
+fn is_filled(cell: &str) -> bool {
+    !cell.trim().is_empty()
+}
+
+fn records(text: &[u8], delimiter: u8, quoting: bool) -> Vec<Vec<String>> {
+    let mut reader = ReaderBuilder::new().delimiter(delimiter).quoting(quoting).build();
+    let terminated = [text, b"\n"].concat();
+    let (mut input, mut field) = (terminated.as_slice(), vec![0; terminated.len()]);
+    let (mut all, mut record) = (Vec::new(), Vec::new());
+    loop {
+        let (result, read, written) = reader.read_field(input, &mut field);
+        input = &input[read..];
+        let ReadFieldResult::Field { record_end } = result else {
+            // A quote that is never closed would swallow the remaining rows.
+            return if quoting && written > 0 { records(text, delimiter, false) } else { all };
+        };
+        record.push(String::from_utf8_lossy(&field[..written]).into_owned());
+        if record_end {
+            all.extend(Some(std::mem::take(&mut record)).filter(|cells| cells.iter().any(|cell| is_filled(cell))));
+        }
+    }
+}
+
+/// Rates a delimiter: the right one isolates the links, and gives neighbouring rows the same width.
+fn fit(records: &[Vec<String>]) -> usize {
+    let is_isolated = |cell: &String| {
+        cell.contains("exercise") && !cell.bytes().any(|byte| byte == b'"' || DELIMITERS.contains(&byte))
+    };
+    let aligned = records.windows(2).filter(|pair| pair[0].len() > 1 && pair[0].len() == pair[1].len());
+    records.iter().filter(|record| record.iter().any(is_isolated)).count() + aligned.count()
+}
+
+/// Quotes a cell, after an apostrophe if a spreadsheet would evaluate it, or convert it to another number or a date.
+fn quote(cell: &str) -> String {
+    let text = cell.trim();
+    let is_formula = text.starts_with(['=', '+', '-', '@', '＝', '＋', '－', '＠']);
+    let is_numeric = text.starts_with(|c: char| c.is_ascii_digit())
+        && text.chars().all(|c| c.is_ascii_digit() || "eE+-.,/:%".contains(c));
+    let survives =
+        text.len() <= NUMBER_DIGITS_MAX && text.parse::<u64>().is_ok_and(|number| number.to_string() == text);
+    let prefix = if is_formula || (is_numeric && !survives) { "'" } else { "" };
+    format!("\"{prefix}{}\"", cell[..cell.floor_char_boundary(CELL_BYTES_MAX)].replace('"', "\"\""))
+}
+
+/// Detects a file's text encoding.
+pub(super) fn encoding(bytes: &[u8]) -> Result<&'static str, &'static str> {
+    match bytes {
+        [b'P', b'K', 3, 4, ..] | [0xd0, 0xcf, 0x11, 0xe0, ..] => Err(
+            "This file is a workbook or an archive, not text. Save the sheet as CSV, or copy its cells and paste them here.",
+        ),
+        [0xff, 0xfe, ..] | [_, 0, ..] => Ok("utf-16le"),
+        [0xfe, 0xff, ..] | [0, ..] => Ok("utf-16be"),
+        [0xef, 0xbb, 0xbf, ..] => Ok("utf-8"),
+        _ => Ok(if str::from_utf8(bytes).is_ok() { "utf-8" } else { "windows-1252" }),
+    }
+}

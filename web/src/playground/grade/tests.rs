@@ -1,0 +1,87 @@
+//! Tests of grading, from the pasted text to the CSV file.
+
+use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
+use quorate_core::time::Time;
+use xxhash_rust::xxh64::xxh64;
+
+use super::gradebook::Gradebook;
+use super::table::Table;
+use crate::model::exercise::{Submission, Verdict};
+
+fn link(student: &str) -> String {
+    let (exercise, student) = ("early-ack".into(), student.into());
+    let submission = Submission { exercise, student, steps: Vec::new(), end: Time::ZERO, hash: u64::MAX };
+    format!("https://a.example/#{}", submission.link())
+}
+
+/// Reads a table in which `$` stands for a link of the student 007.
+fn read(text: &str) -> Gradebook {
+    Gradebook::new(Table::read(&text.replace('$', &link("007"))).expect("there is a link"))
+}
+
+fn results(book: &Gradebook) -> String {
+    book.entries.iter().map(|entry| entry.grade().0).collect::<Vec<_>>().join(", ")
+}
+
+#[test]
+fn tables_keep_every_row_and_tie_links_to_ids() {
+    for (text, header, first_row, expected) in [
+        ("$\n\n$ $", "", "", "pending, pending"),
+        ("Ada <$>\nBob: $.", "Column 1", "Ada", "pending, pending"),
+        ("007 $\n008 $", "Column 1", "007", "pending, foreign"),
+        ("\"Ada,$\nBob,$", "Column 1", "\"Ada", "pending, pending"),
+        ("Bob,008,ill\nAda,7.0,$", "Column 1/Column 2/Column 3", "Bob/008/ill", "missing, pending"),
+        ("\u{feff}sep=;\r\nName;Link\r\nL, A;$\r\n;\r\nBob;", "Name", "L, A", "pending, missing"),
+        ("Link;Name, first\r$;L, A\r$;B, C", "Name, first", "L, A", "pending, pending"),
+        ("Week 1\t\nURL\tWho\n$\t\"A \"\"B\"\"\nC\"", "Who", "A \"B\"\nC", "pending"),
+        ("Student ID,Link\n8,$\n,$\n1.2E+11,$", "Student ID", "8", "foreign, pending, pending"),
+        ("Nr,A,B\n'007,$,#exercise=no-fsync\n9", "Nr", "'007", "pending, missing, missing"),
+    ] {
+        let book = read(text);
+        let found = [book.table.header.join("/"), book.table.rows[0].cells.join("/"), results(&book)];
+        assert_eq!(found, [header, first_row, expected], "{text}");
+    }
+}
+
+#[test]
+fn links_survive_mail_and_scanners() {
+    let plain = link("zoë & 李");
+    let encoded = utf8_percent_encode(&plain, NON_ALPHANUMERIC).to_string();
+    for text in [
+        format!("[mine]({plain})."),
+        format!("<a href=\"{0}\">{0}</a>", plain.replace('&', "&amp;")),
+        format!("https://scan.example/?url={encoded}&data=05%7C02"),
+        format!("https://scan.example/v2/url?u={}&d=Dw", encoded.replace('%', "-")),
+        format!("https://scan.example/v3/__{}__;Iw!!", plain.replace(['#', '%'], "*")),
+    ] {
+        assert_eq!(read(&text).table.rows[0].links, [plain.as_str()], "{text}");
+    }
+}
+
+#[test]
+fn only_a_replay_can_fail_a_solution() {
+    let good = link("007");
+    for end in good.find("007").expect("it names the student") + 1..good.len() {
+        assert_eq!(results(&read(&good[..end])), "broken", "{end}");
+    }
+    let hash = |text: &str| format!("{:08x}", xxh64(text.as_bytes(), 0) >> 32);
+    let body = format!("00000000{}any-payload", hash("007"));
+    let future = format!("#exercise=new&student=007&solution={body}{}", hash(&format!("new {body}")));
+    let (edited, long) = (good.replacen("=007", "=008", 1), good.clone() + &"A".repeat(20_000));
+    let mut book = read(&[future, edited, long, link(""), link("a"), link("b"), good].join("\n"));
+    for verdict in [None, Some(Verdict::UnknownExercise), Some(Verdict::NoViolation)] {
+        book.record(verdict.as_ref());
+    }
+    assert_eq!(results(&book), "other build, foreign, oversized, foreign, not graded, unknown exercise, failed");
+}
+
+#[test]
+fn exported_text_stays_text() {
+    let line = |cell| read("$").table.csv_line([cell].into_iter());
+    for cell in ["=1+1", "\t@A1", "-2", "+49", "007", "123456789012", "12E3", "1-2"] {
+        assert_eq!(line(cell), format!("\"'{cell}\"\r\n"));
+    }
+    for cell in ["1815", "0", "Zoë", "a,\"=b\"\n"] {
+        assert_eq!(line(cell), format!("\"{}\"\r\n", cell.replace('"', "\"\"")));
+    }
+}
