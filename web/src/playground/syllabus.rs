@@ -18,20 +18,24 @@ impl Kind {
 
 /// The ids of each lecture's demos, lessons and exercises.
 const LECTURES: [[&[&str]; 3]; 6] = [
-    [&["consistent-hashing", "quorums"], &["a-fair-ring", "old-news", "any-two-may-die", "lose-a-write"], &[]],
+    [
+        &["consistent-hashing", "quorums"],
+        &["a-fair-ring", "old-news", "any-two-may-die", "lose-a-write"],
+        &["early-ack", "first-response"],
+    ],
     [
         &["happens-before", "vector-clocks", "crdts"],
         &["merge-the-carts", "the-item-that-came-back", "the-clock-decides"],
-        &[],
+        &["newest-wins"],
     ],
     [
         &["gossip", "hinted-handoff", "merkle-trees"],
         &["framed", "a-note-at-the-neighbours", "one-in-five-hundred"],
-        &[],
+        &["lost-hint", "no-fsync"],
     ],
-    [&["linearizability", "cap"], &["two-hold-one-lock"], &[]],
-    [&["raft-elections", "raft-replication"], &["nothing-is-decided"], &[]],
-    [&["raft-safety"], &["who-may-lead", "the-leader-who-was-not-told"], &[]],
+    [&["linearizability", "cap"], &["two-hold-one-lock"], &["empty-replica"]],
+    [&["raft-elections", "raft-replication"], &["nothing-is-decided"], &["hasty-follower", "double-vote"]],
+    [&["raft-safety"], &["who-may-lead", "the-leader-who-was-not-told"], &["stale-leader", "figure-8"]],
 ];
 
 /// Returns every item of the course in order.
@@ -49,4 +53,25 @@ pub(crate) fn ids(kind: Kind) -> impl Iterator<Item = &'static str> {
 /// Returns the next item of the same kind.
 pub(crate) fn after(kind: Kind, id: &str) -> Option<&'static str> {
     ids(kind).skip_while(|other| *other != id).nth(1)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_start_page_and_the_manual_have_the_same_lectures() {
+        for (text, heading, end) in [
+            (include_str!("../../../index.html"), "<h3><span>Lecture ", "</ol>"),
+            (include_str!("../../../docs/teaching.md"), "\n## Lecture ", "\n## "),
+        ] {
+            assert_eq!(text.matches(heading).count(), LECTURES.len());
+            for (section, lecture) in text.split(heading).skip(1).zip(LECTURES) {
+                let quoted = section.split(end).take(1).flat_map(|section| section.split(['"', '`']));
+                let addresses = quoted.filter(|word| word.starts_with('#') && !word.ends_with("print"));
+                let listed: Vec<_> = addresses.filter_map(|address| address.split('=').nth(1)).collect();
+                assert_eq!(listed, lecture.concat(), "{heading}");
+            }
+        }
+    }
 }

@@ -35,8 +35,8 @@ const fn entry(id: &'static str, title: &'static str, task: &'static str, minute
     Entry { id, title, task, minutes }
 }
 
-/// The built-in lessons, in the order of the demos.
-pub const GROUPS: [Group; 7] = [
+/// The built-in lessons, in the order of the course.
+pub const GROUPS: [Group; 9] = [
     Group {
         title: "Consistent hashing",
         demo: "consistent-hashing",
@@ -61,16 +61,6 @@ pub const GROUPS: [Group; 7] = [
         ],
     },
     Group {
-        title: "Merkle trees",
-        demo: "merkle-trees",
-        lessons: &[entry(
-            "one-in-five-hundred",
-            "Merkle trees: anti-entropy",
-            "Let anti-entropy repair a stale replica",
-            6,
-        )],
-    },
-    Group {
         title: "Gossip and failure detection",
         demo: "gossip",
         lessons: &[entry(
@@ -83,21 +73,37 @@ pub const GROUPS: [Group; 7] = [
     Group {
         title: "Hinted handoff",
         demo: "hinted-handoff",
-        lessons: &[
-            entry(
-                "a-note-at-the-neighbours",
-                "Hinted handoff: catching up",
-                "Deliver a write to a replica that is down",
-                5,
-            ),
-            entry("two-hold-one-lock", "Sloppy quorums: split brain", "Give one lock to two clients", 6),
-        ],
+        lessons: &[entry(
+            "a-note-at-the-neighbours",
+            "Hinted handoff: catching up",
+            "Deliver a write to a replica that is down",
+            5,
+        )],
     },
     Group {
-        title: "Raft and consensus",
-        demo: "raft",
+        title: "Merkle trees",
+        demo: "merkle-trees",
+        lessons: &[entry(
+            "one-in-five-hundred",
+            "Merkle trees: anti-entropy",
+            "Let anti-entropy repair a stale replica",
+            6,
+        )],
+    },
+    Group {
+        title: "The CAP theorem",
+        demo: "cap",
+        lessons: &[entry("two-hold-one-lock", "Sloppy quorums: split brain", "Give one lock to two clients", 6)],
+    },
+    Group {
+        title: "Consensus",
+        demo: "raft-elections",
+        lessons: &[entry("nothing-is-decided", "Consensus: no majority", "Block consensus without stopping a node", 5)],
+    },
+    Group {
+        title: "Raft: safety",
+        demo: "raft-safety",
         lessons: &[
-            entry("nothing-is-decided", "Consensus: no majority", "Block consensus without stopping a node", 5),
             entry("who-may-lead", "Raft: leader election", "Make E the Raft leader", 4),
             entry(
                 "the-leader-who-was-not-told",

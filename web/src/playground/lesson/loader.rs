@@ -12,9 +12,9 @@ const FILES: [(&str, &str); 14] = [
     ("merge-the-carts", include_str!("../../../lessons/merge-the-carts.json")),
     ("the-item-that-came-back", include_str!("../../../lessons/the-item-that-came-back.json")),
     ("the-clock-decides", include_str!("../../../lessons/the-clock-decides.json")),
-    ("one-in-five-hundred", include_str!("../../../lessons/one-in-five-hundred.json")),
     ("framed", include_str!("../../../lessons/framed.json")),
     ("a-note-at-the-neighbours", include_str!("../../../lessons/a-note-at-the-neighbours.json")),
+    ("one-in-five-hundred", include_str!("../../../lessons/one-in-five-hundred.json")),
     ("two-hold-one-lock", include_str!("../../../lessons/two-hold-one-lock.json")),
     ("nothing-is-decided", include_str!("../../../lessons/nothing-is-decided.json")),
     ("who-may-lead", include_str!("../../../lessons/who-may-lead.json")),
@@ -63,6 +63,7 @@ mod tests {
     use crate::playground::demo;
     use crate::playground::lesson::catalog;
     use crate::playground::lesson::handout::Handout;
+    use crate::playground::syllabus::{self, Kind};
     use crate::views;
 
     #[test]
@@ -80,12 +81,11 @@ mod tests {
     }
 
     #[test]
-    fn each_group_has_its_demo_and_each_demo_leads_to_its_group() {
-        // The last demo, on CRDTs, shares the lessons on vector clocks.
-        let [demos @ .., _] = demo::catalog::FILES.map(|(id, _)| id);
-        assert_eq!(catalog::GROUPS.map(|group| group.demo), demos);
-        for (group, (id, text)) in catalog::GROUPS.iter().zip(demo::catalog::FILES) {
-            let lessons = demo::file::Demo::read(text).expect(id).lessons;
+    fn the_groups_follow_the_course_and_each_demo_leads_to_its_group() {
+        assert!(catalog::all().map(|entry| entry.id).eq(syllabus::ids(Kind::Lesson)));
+        for group in catalog::GROUPS {
+            let id = group.demo;
+            let lessons = demo::file::Demo::read(demo::catalog::find(id).expect(id)).expect(id).lessons;
             for entry in group.lessons {
                 assert!(lessons.iter().any(|lesson| lesson == entry.id), "{id} does not lead to {}", entry.id);
             }

@@ -1,6 +1,7 @@
 //! The root of the playground's binary. It routes each address to the start page, a demo or the sandbox. The start
 //! page's text is in `index.html`, so that it is readable before any WebAssembly has loaded.
 
+mod course_progress;
 mod live_cluster;
 
 use gloo::events::{EventListener, EventListenerOptions};
@@ -8,6 +9,7 @@ use gloo::utils::{document, window};
 use wasm_bindgen::JsCast;
 use yew::prelude::*;
 
+use self::course_progress::{CourseProgress, portal};
 use self::live_cluster::LiveCluster;
 use super::app::App;
 use super::demo::address::redirect;
@@ -102,10 +104,7 @@ impl Component for Site {
 
     fn view(&self, context: &Context<Self>) -> Html {
         match &self.route {
-            Route::Start => document()
-                .get_element_by_id("live-cluster")
-                .map(|host| create_portal(html! { <LiveCluster /> }, host))
-                .unwrap_or_default(),
+            Route::Start => html! { <>{portal("#live-cluster", html! { <LiveCluster /> })}<CourseProgress /></> },
             Route::Handout(source) => html! { <Handout key={source.as_str()} source={source.clone()} /> },
             Route::Demo(link) => html! {
                 <DemoPage key={format!("{} {}", link.source, self.files)} link={link.clone()} navigations={self.navigations} />

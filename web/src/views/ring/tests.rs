@@ -146,7 +146,7 @@ fn owners_and_walks_agree_with_the_simulator() {
 fn the_keys_that_moved_are_those_that_the_new_node_stores() {
     let demo = Rc::new(Demo::read(include_str!("../../../demos/consistent-hashing.json")).expect("a valid demo"));
     let mut rehearsal = Rehearsal::new(&demo);
-    rehearsal.jump(6, &Positions::new()).expect("the step of the join");
+    rehearsal.jump(7, &Positions::new()).expect("the step of the join");
     let (model, facts) = (&rehearsal.model, (DRAWING.facts)(&rehearsal.model).0);
     let stored = model.node(&node("D")).expect("D has joined").keys;
     assert_eq!((&facts["moved"], &*facts["moved_to"]), (&stored.to_string(), "D"));
