@@ -40,6 +40,7 @@ pub(super) fn screen(attempt: &Attempt, theme: u32) -> [Html; 4] {
                 <p class="near"><b>{"Not solved: "}</b>{reason}</p>
             } else {
                 {story::narration(&model, invitation)}
+                if !model.playback.playing { <small>{"Paused"}</small> } else if model.pacing.is_resting && !is_replay { <small>{"Your turn"}</small> }
             }
         </div>
     };

@@ -138,7 +138,7 @@ pub(crate) fn is_background(kind: MessageKind) -> bool {
 }
 
 /// Returns the label of a kind of message.
-const fn name(kind: MessageKind) -> &'static str {
+pub(crate) const fn name(kind: MessageKind) -> &'static str {
     match kind {
         MessageKind::Client => "request",
         MessageKind::Forward | MessageKind::StrongRequest => "forward",

@@ -3,28 +3,34 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use quorate_core::event::{EventId, EventKind, MessageKind};
+use quorate_core::event::{EventId, EventKind, MessageKind, OperationKind};
 use quorate_core::time::Time;
 use yew::prelude::*;
 
 use super::draw::{canvas_content, lane_count};
+use super::labels::Notes;
 use super::lanes::Lanes;
-use super::positions::LaneMap;
+use super::positions::{LaneMap, way};
 use super::scale::Scale;
 use crate::model::exercise::Evidence;
 use crate::model::trace::{MessageId, Trace, endpoint_name};
 use crate::model::{Model, Selection};
 use crate::render::draw_list::{Align, DrawList, Point, Shape, Style, Token};
 use crate::render::svg;
+use crate::views::cluster::message_name;
+use crate::views::common::message_style::Look;
 
 const BADGE_RADIUS: f64 = 9.5;
+/// The space after the lanes for the last response, in pixels.
+const MARGIN: f64 = 60.0;
 
 /// Renders the diagram for a wide screen and for a phone; the style sheet shows one.
 pub(crate) fn figure(model: &Model, evidence: &Evidence) -> Html {
     let mut model = model.clone();
     (model.selection, model.topic, model.focus.traffic) = (Selection::Nothing, None, None);
     model.trace = condense(&model, evidence);
-    let images = [(780.0, 320.0), (360.0, 440.0)].map(|size| svg::inline(&draw(&model, evidence, size), size));
+    let images = [(820.0, 320.0), (90.0 + 44.0 * lane_count(&model).max(6) as f64, 460.0)]
+        .map(|size| svg::inline(&draw(&model, evidence, size), size));
     html! {
         <div class="counterexample" role="img" aria-label="Space-time diagram of the events in the following list">
             {Html::from_html_unchecked(images.concat().into())}
@@ -36,7 +42,16 @@ pub(crate) fn figure(model: &Model, evidence: &Evidence) -> Html {
 fn condense(model: &Model, evidence: &Evidence) -> Trace {
     let (all, mut latest) = (model.trace.with_events(evidence.from, &evidence.trace, []), BTreeMap::new());
     for arrow in all.arrows_between(evidence.from, evidence.at) {
-        if arrow.key.is_some() || matches!(arrow.kind, MessageKind::RequestVote | MessageKind::Vote) {
+        let is_relevant = match arrow.kind {
+            MessageKind::RequestVote | MessageKind::Vote => true,
+            // A write may read first, which is beside the point.
+            MessageKind::Read | MessageKind::ReadAnswer => model.operations.values().any(|it| {
+                it.operation == OperationKind::Get
+                    && (it.started_at..=it.ended_at.unwrap_or(evidence.at)).contains(&arrow.sent_at)
+            }),
+            _ => arrow.key.is_some(),
+        };
+        if is_relevant {
             let phase = evidence.moments.partition_point(|moment| moment.at <= arrow.sent_at);
             latest.insert((phase, [&arrow.from, &arrow.to].map(endpoint_name), arrow.kind), arrow.id);
         }
@@ -55,11 +70,20 @@ fn draw(model: &Model, evidence: &Evidence, (width, height): (f64, f64)) -> Draw
     let scale =
         Scale::Order { moments: times.range(evidence.from..=evidence.at).copied().collect(), quiet: Vec::new() };
     // A present beyond the end has no line.
-    let lanes = Lanes::new(width, height, height > width, lane_count(model), Time(evidence.at.0 + 1), scale);
+    let lanes = Lanes::new(
+        if height > width { width } else { width - MARGIN },
+        height,
+        height > width,
+        lane_count(model),
+        Time(evidence.at.0 + 1),
+        scale,
+    );
     let (mut list, map, mut taken) = (canvas_content(model, &lanes).list, LaneMap::new(model), Vec::new());
     for (index, moment) in evidence.moments.iter().enumerate() {
         let Some(lane) = map.lane(&moment.lane) else { continue };
-        let (mut along, across) = (lanes.along(moment.at), lanes.across(lane) + 2.0 * BADGE_RADIUS);
+        // The axis is below the last lane.
+        let side = if lane + 1.0 < map.count() as f64 || lanes.downward { 2.0 } else { -2.0 };
+        let (mut along, across) = (lanes.along(moment.at), lanes.across(lane) + side * BADGE_RADIUS);
         while taken.iter().any(|other: &Point| other.distance(lanes.turned(along, across)) <= 2.0 * BADGE_RADIUS) {
             along += 2.0;
         }
@@ -70,5 +94,20 @@ fn draw(model: &Model, evidence: &Evidence, (width, height): (f64, f64)) -> Draw
         list.text(Point::new(at.x, at.y + 4.0), (index + 1).to_string(), 11.5, 700, Align::Middle, Token::OnNode);
         taken.push(at);
     }
+    list.marks.extend(message_labels(model, &lanes, &list).marks);
     list
+}
+
+/// Names the requests between nodes, where the text already drawn leaves space.
+fn message_labels(model: &Model, lanes: &Lanes, drawn: &DrawList) -> DrawList {
+    let (mut notes, map, mut last) = (Notes::avoiding(drawn), LaneMap::new(model), None);
+    for arrow in model.trace.arrows().filter(|it| matches!(it.id, MessageId::Sending(_)) && !Look::of(it.kind).hollow) {
+        // A broadcast gets one label.
+        let Some(way) = way(lanes, &map, arrow).filter(|way| last.replace(way.tail) != Some(way.tail)) else {
+            continue;
+        };
+        let at = Point::new(way.tail.x + 5.0, way.tail.y - 7.0);
+        notes.write(at, message_name(arrow.kind), 500, Align::Start, Look::of(arrow.kind).line);
+    }
+    notes.list
 }

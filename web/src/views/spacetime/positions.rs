@@ -130,8 +130,8 @@ pub fn way(lanes: &Lanes, cast: &LaneMap<'_>, arrow: &Arrow) -> Option<MessagePa
         return None;
     }
     let ends = arrow.end.at()?;
-    // The line of a lost message ends half-way, at the time of the loss.
-    let reached = if matches!(arrow.end, End::Lost(..)) { f64::midpoint(from, to) } else { to };
+    // The line of a lost message ends just short of its receiver: half-way could be on the lane of a third node.
+    let reached = if matches!(arrow.end, End::Lost(..)) { to - (to - from).clamp(-0.5, 0.5) } else { to };
     let whole = ends.since(arrow.sent_at).as_secs_f64().max(1e-12);
     let lane_at = |at: Time| from + (reached - from) * (at.since(arrow.sent_at).as_secs_f64() / whole).min(1.0);
     // Clip the line to the visible range.
