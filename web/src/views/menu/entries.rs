@@ -59,7 +59,7 @@ pub(super) fn of(model: &Model, selection: &Selection, request: &Request) -> Vec
         Selection::Message(id) => of_message(model, *id),
         Selection::Client(client) => {
             let requests = ["Read", "Write"].into_iter().zip(request.actions(model, client));
-            requests.map(|(label, action)| Entry::new(Section::Main, label, vec![action])).collect()
+            requests.map(|(label, actions)| Entry::new(Section::Main, label, actions)).collect()
         }
         _ => Vec::new(),
     };

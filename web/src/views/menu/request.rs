@@ -5,6 +5,7 @@ use quorate_core::sim::{Action, ClientOperation, StrongOperation, node_name};
 use quorate_core::view::OperationView;
 
 use crate::model::{Model, Selection, StageView};
+use crate::views::raft::SIDES;
 
 const VALUES: [&str; 6] = ["milk", "eggs", "tea", "rice", "jam", "figs"];
 
@@ -22,7 +23,7 @@ impl Request {
         let latest = || model.operations.values().rev();
         let shows_raft = match model.stage {
             StageView::Linearization => latest().next().is_some_and(|operation| operation.is_strong),
-            view => view == StageView::Raft && model.view.strong.is_some(),
+            view => view == StageView::Raft && model.view.strong.is_some() && !model.focus.shows(&SIDES),
         };
         let is_strong = if model.focus.tools.is_some() { model.focus.is_strong } else { shows_raft };
         let recent = latest().find(|operation| operation.is_strong == is_strong).map(|operation| operation.key.clone());
@@ -37,10 +38,18 @@ impl Request {
         Self { key, value, via: via.cloned().unwrap_or_else(|| node_name(0)), is_strong }
     }
 
-    /// Returns the read and the write.
-    pub(super) fn actions(&self, model: &Model, client: &str) -> [Action; 2] {
+    /// Returns the actions of the read and of the write. A drawing of both kinds of key gets a request for each.
+    pub(super) fn actions(&self, model: &Model, client: &str) -> [Vec<Action>; 2] {
+        let kinds = [self.is_strong].into_iter().chain(model.focus.shows(&SIDES).then_some(true));
+        kinds
+            .map(|is_strong| <(_, _)>::from(self.of_kind(model, client, is_strong)))
+            .collect::<(Vec<_>, Vec<_>)>()
+            .into()
+    }
+
+    fn of_kind(&self, model: &Model, client: &str, is_strong: bool) -> [Action; 2] {
         let (key, value) = (self.key.clone(), self.value.trim().to_owned());
-        if self.is_strong {
+        if is_strong {
             let put = StrongOperation::Put { key: key.to_string(), value, informed: false, ttl_ms: None };
             let send =
                 |operation| Action::Strong { client: client.into(), node: self.via.clone(), operation, retry: vec![] };

@@ -19,7 +19,7 @@ pub(super) const COUNTDOWN: Layer = Layer { name: "countdown", label: None, is_d
 /// Each member's own commit index, which may lag behind the leader's.
 pub(super) const COMMIT_INDEX: Layer = Layer { name: "commit_index", label: None, is_default: false };
 /// An eventual and a strong key on both sides of a partition, instead of all other layers.
-pub(super) const SIDES: Layer = Layer { name: "sides", label: None, is_default: false };
+pub(crate) const SIDES: Layer = Layer { name: "sides", label: None, is_default: false };
 
 /// Every layer.
 pub(super) const ALL: [Layer; 9] =

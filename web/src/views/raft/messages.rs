@@ -9,7 +9,7 @@ use quorate_core::view::{
 };
 
 use super::group::{Group, entry_label};
-use super::layers;
+use super::{layers, logs};
 use crate::model::trace::Arrow;
 use crate::render::draw_list::{Style, Token};
 use crate::views::cluster::{Cluster, Label, Message, State, in_flight};
@@ -29,6 +29,9 @@ pub(super) fn add(cluster: &mut Cluster<'_>, group: &Group<'_>, election: &[&Cam
             cluster.messages.push(vote);
         }
     }
+    let heartbeats = group.activity.in_flight.iter().filter_map(|message| moving_heartbeat(cluster, message));
+    let heartbeats = Vec::from_iter(heartbeats);
+    cluster.messages.extend(heartbeats);
     // Entries come before heartbeats, because the first arrow between two members hides later ones.
     let mut appends = Vec::from_iter(&group.activity.appends);
     appends.sort_by_key(|message| message.content == RaftMessageContent::Heartbeat);
@@ -40,12 +43,14 @@ pub(super) fn add(cluster: &mut Cluster<'_>, group: &Group<'_>, election: &[&Cam
     if group.is_slow() {
         cluster.messages.extend(in_flight(group.model, now).filter_map(|arrow| moving(group, arrow, now)));
     }
-    if !cluster.is_scripted() {
+    if !cluster.is_scripted() || group.model.focus.shows(&layers::CLIENT) {
         use MessageKind::{Client, ClientAnswer, StrongAnswer, StrongRequest};
         let is_strong = |arrow: &Arrow| arrow.key.as_ref() == group.request().map(|request| &request.key);
         cluster.traffic(|arrow| {
             matches!(arrow.kind, Client | ClientAnswer | StrongRequest | StrongAnswer) && is_strong(arrow)
         });
+    }
+    if !cluster.is_scripted() {
         cluster.link_all();
     }
     for follower in group.view.seats.iter().filter(|_| election.is_empty()) {
@@ -63,7 +68,8 @@ fn append(group: &Group<'_>, message: &RaftMessageView, now: Time) -> Option<Mes
     let is_of_step = focus.step_start.is_some_and(|at| at <= message.sent_at);
     let label = match message.content {
         RaftMessageContent::Entries { last } if focus.shows(&layers::REPLICATION) => {
-            let is_latest = leader.state.is_some_and(|state| state.last == last);
+            let is_latest =
+                leader.state.is_some_and(|state| state.last == last) && logs::unfolded(group).contains(&last);
             let is_recent = focus.step_start.is_some() || now.since(message.due_at) < ENTRIES_SHOWN_FOR;
             let entry = leader.entry(last).filter(|_| is_latest && is_recent)?;
             if group.is_rejected(message) {
@@ -85,6 +91,19 @@ fn append(group: &Group<'_>, message: &RaftMessageView, now: Time) -> Option<Mes
     let state = message.lost_at.map_or(State::Delivered, |_| State::Lost);
     let is_dropped = state == State::Lost && group.model.runs(to);
     Some(Message { state, is_dropped, ..Message::delivered(from, to, style, Label::Content(label)) })
+}
+
+/// Returns a heartbeat in a demo's step as a growing arrow. The trace omits heartbeats, so [`moving`] cannot draw it.
+fn moving_heartbeat(cluster: &Cluster<'_>, message: &RaftMessageView) -> Option<Message> {
+    let RaftMessageView { from, to, content: RaftMessageContent::Heartbeat, sent_at, due_at, lost_at: None } = message
+    else {
+        return None;
+    };
+    let arrow = Message::delivered(from, to, Style::stroke(node_badge::colour(cluster.model, from), 2.0), Label::None);
+    let share = cluster.now.since(*sent_at).div_duration_f64(due_at.since(*sent_at));
+    let is_shown = cluster.is_scripted() && cluster.model.focus.shows(&layers::HEARTBEATS) && share > 0.05;
+    let path = cluster.path(&arrow.from, &arrow.to).filter(|_| is_shown)?.part(0.0, share.min(1.0));
+    Some(Message { path: Some(path), ..arrow })
 }
 
 /// Returns a Raft message in flight, if it belongs to a layer that is shown.
@@ -113,7 +132,7 @@ fn moving(group: &Group<'_>, arrow: &Arrow, now: Time) -> Option<Message> {
             (layers::REPLICATION, Label::None)
         }
         RaftMessageContent::Appended if !is_scripted => (layers::HEARTBEATS, Label::None),
-        RaftMessageContent::Heartbeat => (layers::HEARTBEATS, Label::None),
+        RaftMessageContent::Heartbeat if !is_scripted => (layers::HEARTBEATS, Label::None),
         _ => return None,
     };
     let (style, stays) = (Style::stroke(node_badge::colour(group.model, from), 2.0), !matches!(label, Label::None));

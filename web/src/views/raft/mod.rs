@@ -17,6 +17,7 @@ mod tally;
 #[cfg(test)]
 mod tests;
 
+pub(crate) use self::layers::SIDES;
 use crate::views::common::drawing::Drawing;
 
 /// The drawing of Raft.
