@@ -199,6 +199,11 @@ impl Demo {
         (0..self.steps.len()).map(|index| self.default_step(index)).collect()
     }
 
+    /// Returns the terms in alphabetical order, whatever their case.
+    pub(super) fn glossary(&self) -> impl Iterator<Item = (&String, &String)> {
+        self.terms.iter().map(|entry| (entry.0.to_lowercase(), entry)).collect::<BTreeMap<_, _>>().into_values()
+    }
+
     pub(super) fn question(&self, index: usize) -> Option<Question> {
         self.steps.get(index).and_then(|_| self.default_step(index).ok()?.question)
     }

@@ -6,8 +6,9 @@ use yew::AttrValue;
 
 use crate::model::Model;
 use crate::playground::demo::control::Positions;
-use crate::playground::demo::file::{Demo, Scene, Step};
-use crate::playground::demo::presenter::Caption;
+use crate::playground::demo::file::{Demo, Step};
+use crate::playground::demo::presenter::{Caption, Presenter};
+use crate::playground::demo::sentence::verify;
 use crate::render::svg;
 use crate::views::catalog;
 use crate::views::stage::scale::{NARROW_MIN, WIDE_MIN};
@@ -26,6 +27,8 @@ pub(super) struct Panel {
     pub(super) settings: Vec<String>,
     /// The sentences for other values, each after the settings that differ.
     pub(super) outcomes: Vec<(String, Caption)>,
+    /// The entries of `instead` that are listed, with `None` for `say`. One example of each is enough.
+    variants: Vec<Option<usize>>,
 }
 
 /// Lists what to play: every step, then each control's other options, or both ends of a slider.
@@ -45,8 +48,11 @@ pub(super) fn plan(demo: &Demo) -> Result<VecDeque<(usize, Positions)>, String> 
     Ok(plan)
 }
 
-/// Adds a scene of the plan, once it has been played.
-pub(super) fn record(panels: &mut Vec<Panel>, demo: &Demo, scene: &Scene, caption: Caption, model: &Model) {
+/// Adds the scene that the presenter has played, if any.
+pub(super) fn record(panels: &mut Vec<Panel>, demo: &Demo, presenter: &Presenter, model: &Model) {
+    let Some(scene) = presenter.scene() else { return };
+    let (caption, facts) = (presenter.caption().clone(), presenter.facts(model));
+    let variant = scene.step.instead.iter().position(|variant| verify(&variant.conditions, &facts).is_ok());
     let setting = |name: &String| {
         let control = &demo.controls[name];
         let sign = if control.is_slider() { " =" } else { ":" };
@@ -54,7 +60,10 @@ pub(super) fn record(panels: &mut Vec<Panel>, demo: &Demo, scene: &Scene, captio
     };
     let mut settings: Vec<_> = scene.step.controls.iter().map(setting).collect();
     if let Some(panel) = panels.get_mut(scene.index) {
-        if panel.caption != caption && panel.outcomes.iter().all(|(_, other)| *other != caption) {
+        let is_new =
+            if scene.step.instead.is_empty() { panel.caption != caption } else { !panel.variants.contains(&variant) };
+        if is_new {
+            panel.variants.push(variant);
             settings.retain(|setting| !panel.settings.contains(setting));
             panel.outcomes.push((settings.join(", "), caption));
         }
@@ -63,6 +72,14 @@ pub(super) fn record(panels: &mut Vec<Panel>, demo: &Demo, scene: &Scene, captio
         let svg: String =
             sheets.iter().map(|(sheet, size)| svg::inline(&sheet.list, (size.width, size.height))).collect();
         let (step, description) = (scene.step.clone(), sheets[0].0.words.join(" "));
-        panels.push(Panel { step, caption, svg: svg.into(), description, settings, outcomes: Vec::new() });
+        panels.push(Panel {
+            step,
+            caption,
+            svg: svg.into(),
+            description,
+            settings,
+            outcomes: Vec::new(),
+            variants: vec![variant],
+        });
     }
 }

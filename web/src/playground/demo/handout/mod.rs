@@ -62,7 +62,7 @@ impl Component for Handout {
         let href = format!("#{}", DemoLink::to(&context.props().source));
         let header = html! {<>
             <a class="button quiet" href={href.clone()}>{"Open the demo"}</a>
-            <button class="button" disabled={!is_ready} onclick={|_| drop(window().print())}>{"Print"}</button>
+            <button class="button quiet" disabled={!is_ready} onclick={|_| drop(window().print())}>{"Print"}</button>
         </>};
         html! {
             <div class="frame handout" data-ready={is_ready.then_some("")}>
@@ -71,7 +71,7 @@ impl Component for Handout {
                         if let Some(demo) = demo {
                             <hgroup><h2>{&demo.title}</h2><p>{&demo.summary}</p><p class="handout-address">{page_address() + &href}</p></hgroup>
                             {sections::essay(demo, &self.panels)}
-                            {sections::worksheet(demo, &self.panels)}
+                            {sections::worksheets(demo, &self.panels)}
                         }
                         if let Some(message) = &self.failure {
                             <p class="demo-notice" role="alert">{message}</p>
@@ -102,10 +102,7 @@ impl Handout {
         if !session.presenter.is_still() {
             return Ok(false);
         }
-        if let Some(scene) = session.presenter.scene() {
-            let caption = session.presenter.caption().clone();
-            content::record(&mut self.panels, demo, scene, caption, &session.shown.model.borrow());
-        }
+        content::record(&mut self.panels, demo, &session.presenter, &session.shown.model.borrow());
         match self.plan.pop_front() {
             Some((index, chosen)) => session.go(index, &chosen, false).map_err(|cause| source::invalid(&cause))?,
             None => self.session = None,

@@ -12,7 +12,7 @@ pub(super) fn essay(demo: &Demo, panels: &[Panel]) -> Html {
     html! {<>
         <div class="handout-panels handout-essay">
             for group in numbered.chunk_by(|(_, a), (_, b)| a.svg == b.svg && a.settings == b.settings) {
-                <figure class={classes!(group.iter().any(|(_, panel)| !panel.outcomes.is_empty()).then_some("has-outcomes"))}>
+                <figure class={classes!(group.iter().any(|(_, panel)| panel.outcomes.len() > 1).then_some("has-outcomes"))}>
                     <figcaption>{for group.iter().map(|(number, panel)| step(*number, panel))}</figcaption>
                     {figure(group[0].1)}
                 </figure>
@@ -21,51 +21,73 @@ pub(super) fn essay(demo: &Demo, panels: &[Panel]) -> Html {
         if !demo.terms.is_empty() {
             <section class="handout-glossary">
                 <h2>{"Glossary"}</h2>
-                <dl>for (term, definition) in &demo.terms { <div><dt>{term}</dt>{" "}<dd>{definition}</dd></div> }</dl>
+                <dl>for (term, definition) in demo.glossary() { <div><dt>{term}</dt>{" "}<dd>{definition}</dd></div> }</dl>
             </section>
         }
     </>}
 }
 
-/// Renders the questions, each with the figure that it is about, and then their solutions.
-pub(super) fn worksheet(demo: &Demo, panels: &[Panel]) -> Html {
-    let (mut questions, mut solutions) = (Vec::new(), Vec::new());
-    let mut add = |about: &Panel, text: &str, choices: &[String], solution: Html| {
-        let label = html! { <span class="handout-number">{format!("Q{} ", questions.len() + 1)}</span> };
-        solutions.push(html! { <li><p class="handout-note">{label.clone()}{text}</p><p>{solution}</p></li> });
-        questions.push(html! {
-            <div>
-                <p class="handout-note">{label}{sentence(&about.caption)}</p>
-                {figure(about)}
-                <p><b>{text}</b></p>
-                <ol>for choice in choices { <li>{choice}</li> }</ol>
-            </div>
-        });
+/// A question on paper.
+struct Item<'a> {
+    about: &'a Panel,
+    text: &'a str,
+    choices: &'a [String],
+    solution: Html,
+}
+
+/// Renders the questions and their solutions. A question's figure often answers the question before it, so they
+/// alternate between two sheets.
+pub(super) fn worksheets(demo: &Demo, panels: &[Panel]) -> Html {
+    let items = items(panels);
+    let sheets = [('A', 0), ('B', 1)].into_iter().take(items.len());
+    let sheet = |(name, first): (char, usize)| {
+        let label = move |number: usize| html! { <span class="handout-number">{format!("{name}{number} ")}</span> };
+        (1..).map(label).zip(items.iter().skip(first).step_by(2))
     };
-    for (index, panel) in panels.iter().enumerate() {
-        if let Some(question) = &panel.step.question {
-            let letter = ['a', 'b', 'c', 'd'][question.correct];
-            let reason = format!(" {} See step {}.", question.explanation, index + 1);
-            let solution = html! { <><b>{format!("({letter}) {}.", question.answer())}</b>{reason}</> };
-            add(&panels[index - 1], &question.text, &question.choices, solution);
-        }
-        if let Some(task) = &panel.step.on_paper {
-            add(panel, &task.text, &[], html! { {&task.solution} });
-        }
-    }
-    html! {
-        if !questions.is_empty() {
+    html! {<>
+        for (name, first) in sheets.clone() {
             <section class="handout-questions">
-                <h2>{"Questions "}<small>{&demo.title}</small></h2>
-                <div class="handout-panels">{for questions}</div>
+                <h2>{format!("Questions, sheet {name} ")}<small>{&demo.title}</small></h2>
+                <div class="handout-panels">
+                    for (label, item) in sheet((name, first)) {
+                        <div>
+                            <p class="handout-note">{label}{sentence(&item.about.caption)}</p>
+                            {figure(item.about)}
+                            <p><b>{item.text}</b></p>
+                            <ol>for choice in item.choices { <li>{choice}</li> }</ol>
+                        </div>
+                    }
+                </div>
             </section>
+        }
+        if !items.is_empty() {
             <section class="handout-solutions">
                 <h2>{"Solutions "}<small>{&demo.title}</small></h2>
                 <label><input type="checkbox" />{" Show the solutions"}</label>
-                <ol>{for solutions}</ol>
+                <ol>
+                    for (label, item) in sheets.flat_map(sheet) {
+                        <li><p class="handout-note">{label}{item.text}</p><p>{item.solution.clone()}</p></li>
+                    }
+                </ol>
             </section>
         }
+    </>}
+}
+
+fn items(panels: &[Panel]) -> Vec<Item<'_>> {
+    let mut items = Vec::new();
+    for (index, panel) in panels.iter().enumerate() {
+        if let Some(question) = &panel.step.question {
+            let letter = ['a', 'b', 'c', 'd'][question.correct];
+            let reason = format!(" {} See step\u{a0}{}.", question.explanation, index + 1);
+            let solution = html! { <><b>{format!("({letter}) {}.", question.answer())}</b>{reason}</> };
+            items.push(Item { about: &panels[index - 1], text: &question.text, choices: &question.choices, solution });
+        }
+        if let Some(task) = &panel.step.on_paper {
+            items.push(Item { about: panel, text: &task.text, choices: &[], solution: html! { {&task.solution} } });
+        }
     }
+    items
 }
 
 fn step(number: usize, panel: &Panel) -> Html {
@@ -73,7 +95,7 @@ fn step(number: usize, panel: &Panel) -> Html {
         <p><span class="handout-number">{number}{" "}</span>{sentence(&panel.caption)}</p>
         if !panel.settings.is_empty() {
             <ul class="handout-note">
-                <li>{format!("In the figure, {}.", panel.settings.join(", "))}</li>
+                <li>{format!("{} (shown).", panel.settings.join(", "))}</li>
                 for (settings, caption) in &panel.outcomes { <li><i>{settings}{". "}</i>{sentence(caption)}</li> }
             </ul>
         }

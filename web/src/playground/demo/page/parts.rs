@@ -172,7 +172,7 @@ pub(super) fn summary(demo: &Demo, source: &str, exits: &Exits) -> Html {
                 <section>
                     <h2>{"Terms"}</h2>
                     <dl>
-                        for (term, definition) in &demo.terms {
+                        for (term, definition) in demo.glossary() {
                             <div><dt>{term}</dt><dd>{definition}</dd></div>
                         }
                     </dl>
