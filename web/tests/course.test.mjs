@@ -39,7 +39,7 @@ async function assertProgress(page, completed, next) {
   await page.locator("#course-progress", { hasText: `${completed.length} of ` }).waitFor();
   const addresses = (links) => links.evaluateAll((all) => all.map((link) => link.hash));
   assert.deepEqual(await addresses(page.locator(".lectures a:has(.completed)")), completed);
-  assert.deepEqual(await addresses(page.getByRole("link", { name: "Continue: " })), [next, next]);
+  assert.deepEqual(await addresses(page.getByRole("link", { name: "Continue · " })), [next, next]);
 }
 
 test("without JavaScript, it lists every demo, handout, lesson and exercise once", () =>

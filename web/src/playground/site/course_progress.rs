@@ -30,7 +30,7 @@ pub(super) fn CourseProgress() -> Html {
     let mark = |index| portal(&link(index), html! { <i class="completed" role="img" aria-label="done"></i> });
     let resume = next(&done).and_then(|index| {
         let title = document().query_selector(&format!("{} b", link(index))).ok()??.text_content()?;
-        Some(html! { <a class="button" href={addresses[index].clone()}>{"Continue: "}{title}</a> })
+        Some(html! { <a class="button" href={addresses[index].clone()}>{"Continue · "}{title}</a> })
     });
     let summary = html! {
         <>
