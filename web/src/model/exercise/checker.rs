@@ -1,6 +1,5 @@
 //! Reads the violation of an exercise's invariant from the simulator's checkers.
 
-use quorate_core::id::NodeId;
 use quorate_core::sim::{Guarantee, GuaranteeStatus, Invariant, Violation, World};
 use quorate_core::time::Time;
 use quorate_core::view::{OperationView, OutcomeView};
@@ -25,7 +24,7 @@ pub(super) enum Anomaly {
     LostWrite(OperationView),
     LostUpdate(OperationView),
     StaleRead(OperationView),
-    Diverged { node: NodeId, index: u64, at: Time },
+    Diverged { index: u64 },
 }
 
 impl Property {
@@ -51,10 +50,8 @@ impl Property {
                     .map(Anomaly::StaleRead)
             }
             Self::StateMachineSafety => {
-                let Violation { at, detail, .. } = first(world.violations(), &[Invariant::StrongOrderIsOne])?;
-                let (node, entry) = detail.split_once(": entry ")?;
-                let index = entry.split(' ').next()?.parse().ok()?;
-                Some(Anomaly::Diverged { node: NodeId::new(node).ok()?, index, at: *at })
+                let detail = &first(world.violations(), &[Invariant::StrongOrderIsOne])?.detail;
+                Some(Anomaly::Diverged { index: detail.split_once(": entry ")?.1.split(' ').next()?.parse().ok()? })
             }
         }
     }

@@ -1,14 +1,14 @@
 //! Explains a violation from the replays with and without the bug.
 
 use quorate_core::event::{Event, EventKind, MessageKind, OperationKind};
-use quorate_core::view::{Endpoint, OperationView, OutcomeView};
+use quorate_core::view::{ContentView, Endpoint, OperationView, OutcomeView};
 
 use super::checker::Anomaly;
 use super::file::Exercise;
 use super::protocol::{Evidence, Moment};
 use super::replay::Replay;
 use crate::model::traffic;
-use crate::text::{format, narration};
+use crate::text::{describe, format, narration};
 
 /// The most moments in an explanation. The latest are kept.
 const MOMENTS_MAX: usize = 8;
@@ -27,10 +27,15 @@ pub(super) fn collect(exercise: &Exercise, anomaly: &Anomaly, buggy: &Replay, co
         Anomaly::StaleRead(read) => {
             (format!("{}, and missed a write that had completed before it began", outcome(read)), instead(read))
         }
-        Anomaly::Diverged { node, index, at } => {
-            let sentence = format!("{node} applied a different entry at index {index}.");
-            moments.push(Moment { at: *at, lane: Endpoint::Node(node.clone()), sentence });
-            let sentence = format!("{node} applied an entry at index {index}, where a different one had been applied");
+        Anomaly::Diverged { index } => {
+            let mut clauses = Vec::new();
+            for (at, node, entry) in buggy.applied.iter().filter(|(.., entry)| entry.index == *index) {
+                let clause = format!("{node} applied {} of term {}", entry_name(&entry.content), entry.term);
+                let sentence = format!("{clause} at index {index}.");
+                moments.push(Moment { at: *at, lane: Endpoint::Node(node.clone()), sentence });
+                clauses.push(clause);
+            }
+            let sentence = format!("the logs diverged at index {index}: {}", clauses.join(", but "));
             (sentence, "no two nodes applied different entries at one index".into())
         }
     };
@@ -55,15 +60,22 @@ pub(super) fn collect(exercise: &Exercise, anomaly: &Anomaly, buggy: &Replay, co
     }
 }
 
+fn entry_name(content: &ContentView) -> String {
+    match content {
+        ContentView::Transaction { value: Some(value), .. } => format!("“{}”", format::short(value, 24)),
+        other => format!("a {} entry", describe::entry(other)),
+    }
+}
+
 fn name(operation: &OperationView) -> String {
     let OperationView { client, key, value, .. } = operation;
     let what = value.as_ref().map(|value| format!("write of “{}”", format::short(value, 24)));
-    format!("{client}’s {}", what.unwrap_or_else(|| format!("read of {key}")))
+    format!("{}’s {}", format::sentence(client), what.unwrap_or_else(|| format!("read of {key}")))
 }
 
 fn outcome(operation: &OperationView) -> String {
     match operation.outcome {
-        Some(OutcomeView::Found(_)) => narration::responses(&[operation], false),
+        Some(OutcomeView::Found(_)) => format::sentence(&narration::responses(&[operation], false)),
         Some(OutcomeView::Written) => format!("{} was acknowledged", name(operation)),
         _ if operation.value.is_some() => format!("{} was never acknowledged", name(operation)),
         _ => format!("{} failed", name(operation)),
@@ -81,20 +93,21 @@ fn outcome_without_bug(operation: &OperationView, buggy: &Replay, correct: &Repl
 }
 
 fn response(operation: &OperationView) -> Option<Moment> {
-    let (lane, sentence) = (Endpoint::Client(operation.client.clone()), format::sentence(&outcome(operation)) + ".");
+    let (lane, sentence) = (Endpoint::Client(operation.client.clone()), outcome(operation) + ".");
     Some(Moment { at: operation.ended_at?, lane, sentence })
 }
 
 /// Describes an event that changes the course of a run.
 fn turning_point(event: &Event) -> Option<Moment> {
     let what = match &event.kind {
-        EventKind::Crashed => "crashed".into(),
-        EventKind::DiskFault { .. } => "lost its disk".into(),
+        EventKind::Crashed => "crashed, and lost its memory".into(),
+        EventKind::DiskFault { .. } => "crashed, and lost its disk".into(),
         EventKind::Started { .. } => "restarted".into(),
         EventKind::Led { term } => format!("became the leader of term {term}"),
         EventKind::QuorumMet { operation, by, .. } => {
             let kind = if *operation == OperationKind::Get { "read" } else { "write" };
-            format!("counted {} as a {kind} quorum", format::list(by))
+            let voters = if by[..] == [event.node.clone()] { "only itself".into() } else { format::list(by) };
+            format!("counted {voters} as a {kind} quorum")
         }
         EventKind::Repaired { .. } => "started a repair".into(),
         _ => return None,

@@ -7,6 +7,7 @@ use quorate_core::id::NodeId;
 use quorate_core::sim::player::Player;
 use quorate_core::sim::{Action, Setting, World};
 use quorate_core::time::Time;
+use quorate_core::view::EntryView;
 
 use super::file::Exercise;
 use super::protocol::Submission;
@@ -16,6 +17,8 @@ pub(super) struct Replay {
     pub(super) begin: Time,
     /// The events since `begin`.
     pub(super) events: Vec<Event>,
+    /// The first application of each Raft entry, which the trace does not have.
+    pub(super) applied: Vec<(Time, NodeId, EntryView)>,
 }
 
 impl Replay {
@@ -26,7 +29,12 @@ impl Replay {
         while player.is_fast_forwarding() {
             player.turn(Duration::ZERO, || false);
         }
-        let mut replay = Self { world: player.world().clone(), begin: player.world().now(), events: Vec::new() };
+        let mut replay = Self {
+            world: player.world().clone(),
+            begin: player.world().now(),
+            events: Vec::new(),
+            applied: Vec::new(),
+        };
         for step in &submission.steps {
             replay.run_until(step.at);
             if let (&Action::Message { sending, fate }, Some(buggy)) = (&step.action, buggy) {
@@ -42,13 +50,29 @@ impl Replay {
 
     fn run_until(&mut self, offset: Time) {
         let goal = Time(self.begin.0 + offset.0);
-        // The world buffers only its latest events.
+        let mut progress = 0;
         while self.world.next_at().is_some_and(|at| at <= goal) {
             self.world.step();
+            let sum: u64 = self.world.strong_states().map(|(_, status)| status.applied_index.0).sum();
+            if std::mem::replace(&mut progress, sum) != sum {
+                self.record_applied();
+            }
+            // The world buffers only its latest events.
             self.events.extend(self.world.take_events());
         }
         self.world.run_until(goal);
         self.events.extend(self.world.take_events());
+    }
+
+    fn record_applied(&mut self) {
+        for member in self.world.view().strong.into_iter().flat_map(|group| group.seats) {
+            for entry in member.log.into_iter().filter(|entry| entry.index <= member.applied) {
+                let entry = EntryView { wait: None, ..entry };
+                if self.applied.iter().all(|(.., known)| *known != entry) {
+                    self.applied.push((self.world.now(), member.node.clone(), entry));
+                }
+            }
+        }
     }
 
     /// Finds a message of another replay by its sender, receiver, kind and ordinal, because event IDs diverge.

@@ -126,7 +126,9 @@ fn the_reference_solutions_pass_for_every_student() {
     let students = std::env::var("QUORATE_STUDENTS").map_or(2, |count| count.parse().expect("a number"));
     for (Exercise { id, .. }, number) in Exercise::all().iter().flat_map(|it| (0..students).map(move |n| (it, n))) {
         let verdict = Student::new(id, number).solve().map(|(_, verdict)| verdict);
-        assert!(matches!(verdict, Some(Verdict::Passed(_))), "{id}, student {number}: {verdict:?}");
+        let Some(Verdict::Passed(evidence)) = verdict else { panic!("{id}, student {number}: {verdict:?}") };
+        let names_both = [", but ", ", and missed"].iter().any(|link| evidence.sentence.contains(link));
+        assert!(names_both && evidence.sentence.contains('“'), "{id}: {}", evidence.sentence);
     }
 }
 

@@ -120,6 +120,8 @@ impl Narrator {
         let (request, cluster) = (Topic::Request(kind, message), Topic::Cluster(kind, message));
         let is_quiet = player.world().workload().is_none();
         match &event.kind {
+            // An exercise takes many requests, so each gets few sentences.
+            EventKind::Sent { message: Read, .. } | EventKind::Lost { .. } if self.exercise.is_some() => None,
             // A candidate whose own timer did not start this round has won its pre-vote.
             EventKind::Sent { message: RequestVote, .. } if instant[0].kind.message() == Some(MessageKind::Vote) => {
                 (self.view == StageView::Raft).then_some(request)

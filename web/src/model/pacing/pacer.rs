@@ -181,8 +181,11 @@ impl Pacer {
             .iter()
             .map(|event| format::sentence(&describe::event(event)) + ".")
             .collect();
-        self.pacing.sentence =
-            Some(if found.is_empty() { "No new message was sent.".into() } else { sentences.join(" ") });
+        self.pacing.sentence = Some(if found.is_empty() {
+            "No new message was sent. Press Wait to reach a timeout.".into()
+        } else {
+            sentences.join(" ")
+        });
     }
 
     fn command(&mut self, mut command: Command) {
