@@ -19,6 +19,8 @@ use crate::text::{format, narration};
 
 /// The simulated time for which nothing is skipped after part of a goal is reached: half a minute on screen.
 const LEARNERS_TURN: Duration = Duration::from_secs(1);
+/// The most instants that are run to see whether the learner needs that turn.
+const WAITING_INSTANTS_MAX: u32 = 2_000;
 /// The delay from a change to the check whether the cluster has settled, which is too costly for every change.
 const CHECK_DELAY: Duration = Duration::from_millis(200);
 
@@ -188,10 +190,20 @@ impl Narrator {
 
     fn progress(&mut self, player: &Player) -> Option<Notable> {
         let (lesson, stages) = player.lesson().filter(|(_, stages)| *stages > self.stages)?;
-        (self.stages, self.learners_turn_until) = (stages, player.world().now() + LEARNERS_TURN);
         let is_last = stages == lesson.goal.stages.len();
+        let turn = if is_last || !waiting_suffices(player, stages) { LEARNERS_TURN } else { Duration::ZERO };
+        (self.stages, self.learners_turn_until) = (stages, player.world().now() + turn);
         Some(Notable::Goal(if is_last { "The cluster now matches the goal." } else { "Part of the goal is reached." }))
     }
+}
+
+/// Returns true if a lesson soon gets beyond this many stages without the learner.
+fn waiting_suffices(player: &Player, stages: usize) -> bool {
+    let (mut preview, end) = (player.preview(), player.world().now() + 5 * LEARNERS_TURN);
+    (0..WAITING_INSTANTS_MAX).any(|_| {
+        preview.advance(end);
+        preview.player().lesson().is_some_and(|(_, later)| later > stages)
+    })
 }
 
 /// Returns true unless a request is the background workload's, which are not in the schedule.

@@ -242,3 +242,20 @@ fn a_run_with_a_planted_bug_opens_without_it_and_reports_that() {
     assert_eq!(viewer.0.player().schedule().setting, Setting::default());
     assert!(viewer.1.pacing.sentence.is_some_and(|sentence| sentence.contains("planted bug")));
 }
+
+#[test]
+fn a_lesson_does_not_wait_for_a_learner_who_has_already_acted() {
+    let file = include_str!("../../../lessons/a-note-at-the-neighbours.json");
+    let (lesson, mut viewer) = (serde_json::from_str::<Lesson>(file).expect("a lesson"), Viewer::new(1, 1));
+    viewer.send(Command::Learn { moment: lesson.begin, lesson: Box::new(lesson), deeds: Vec::new() });
+    viewer.send(Command::Play);
+    viewer.send(Command::Act(request(Some("eggs"), None)));
+    let has_hint = (0..200).any(|_| {
+        viewer.turn(TURN);
+        viewer.1.view.nodes.iter().any(|node| !node.hints.is_empty())
+    });
+    assert!(has_hint);
+    viewer.send(Command::Act(Action::Restart { node: node("D") }));
+    let story = viewer.watch();
+    assert!(story.contains("acknowledged") && story.contains("handed off"), "{story}");
+}
