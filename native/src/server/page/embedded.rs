@@ -4,6 +4,8 @@ use bytes::Bytes;
 
 use super::Asset;
 
+const _: () = assert!(!quorate_core::planted::ENABLED, "a release has no planted bugs: add --no-default-features");
+
 /// One file, as `build/embed.rs` writes it.
 struct File {
     path: &'static str,
