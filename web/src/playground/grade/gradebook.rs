@@ -92,14 +92,15 @@ impl Gradebook {
         }
     }
 
-    /// Returns the column that agrees with the most links, if that is at least half, or else one with a known header.
+    /// Returns the column that agrees with most of the IDs in the links, or else one with a known header.
     fn detect_id_column(&self) -> Option<usize> {
         let readable = self.entries.iter().filter(|entry| entry.submission.is_some());
         let ids: BTreeSet<_> = readable.map(|entry| (entry.row, id_key(&entry.student))).collect();
         let Table { header, rows, .. } = &self.table;
         let matches = |column: &usize| ids.iter().filter(|(row, id)| id_key(&rows[*row].cells[*column]) == *id).count();
-        let best = (0..header.len()).rev().max_by_key(matches).filter(|best| matches(best) * 2 >= ids.len().max(1));
-        best.or_else(|| header.iter().position(|name| ID_HEADERS.contains(&id_key(name).as_str())))
+        let students = ids.iter().map(|(_, id)| id).collect::<BTreeSet<_>>().len();
+        let best = (0..header.len()).rev().max_by_key(matches).filter(|best| matches(best) * 2 >= students.max(1));
+        best.or_else(|| header.iter().position(|name| ID_HEADERS.iter().any(|known| id_key(name).contains(known))))
     }
 
     pub(super) fn set_id_column(&mut self, column: Option<usize>) {

@@ -62,7 +62,7 @@ impl GradePage {
             None if self.timeout.is_some() => book.record(None),
             None => return self.error = NO_WORKER,
         }
-        let Some(submission) = response.and(book.pending()) else { return self.restart(context) };
+        let Some(submission) = response.and_then(|_| book.pending()) else { return self.restart(context) };
         worker.say(&Request::Grade(submission.clone()));
         let link = context.link().clone();
         self.timeout = Some(Timeout::new(REPLAY_TIMEOUT_MS, move || link.send_message(Msg::Worker(None))));
@@ -96,7 +96,8 @@ impl Component for GradePage {
             (Msg::Text(text), _) => {
                 let table = text.and_then(|text| Table::read(&text).ok_or(NO_LINKS));
                 self.error = table.as_ref().err().copied().unwrap_or_default();
-                (self.book, self.filter) = (table.ok().map(Gradebook::new), Filter::default());
+                let Ok(table) = table else { return true };
+                (self.book, self.filter) = (Some(Gradebook::new(table)), Filter::default());
                 self.restart(context);
                 focus_on("#grade-results");
             }
@@ -132,9 +133,9 @@ impl Component for GradePage {
                 <textarea id="grade-list" ref={&self.list} wrap="off" spellcheck="false"
                     placeholder="Ada Lovelace, 1815, …#exercise=early-ack&student=1815&solution=…" />
                 <div class="grade-bar">
-                    <button class="button" onclick={link.callback(move |_| Msg::Text(Ok(text())))}>{"Grade"}</button>
+                    <button class="button" onclick={link.callback(move |_| Msg::Text(Ok(text())))}>{"Grade this list"}</button>
                     <label class="button quiet">
-                        {"Choose a CSV file"}<input class="spoken" type="file" onclick={reset} onchange={choose} />
+                        {"Grade a CSV file …"}<input class="spoken" type="file" onclick={reset} onchange={choose} />
                     </label>
                     <p class="bad" role="alert">{self.error}</p>
                 </div>

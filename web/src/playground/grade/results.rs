@@ -56,11 +56,12 @@ pub(super) fn view(book: &Gradebook, Filter { result, first }: Filter, act: &Cal
                 <button class="button quiet" disabled={end == matching.len()} onclick={show(result, end)}>{"Next"}</button>
             }
         </div>
+        if book.id_column.is_none() { <p>{"Without a column of IDs, each result counts for the ID in its link."}</p> }
         <div class="grade-table" role="region" aria-labelledby="grade-results" tabindex="0"><table>
             <caption>{shorten(&book.table.title)}</caption>
             <thead><tr>
-                <th>{"No."}</th><th>{"Result"}</th>{for names().map(|name| html! { <th>{name}</th> })}
-                <th>{"ID in link"}</th><th>{"Exercise"}</th><th>{"Reason"}</th>
+                <th>{"No."}</th><th>{"Result"}</th>{for names().map(|name| html! { <th><bdi>{name}</bdi></th> })}
+                <th>{"ID in link"}</th><th>{"Exercise"}</th><th>{"Reason"}</th><th>{"Solution"}</th>
             </tr></thead>
             <tbody>{for matching.iter().take(end).skip(first).map(|entry| row(book, entry))}</tbody>
         </table></div>
@@ -74,8 +75,8 @@ fn row(book: &Gradebook, entry: &Entry) -> Html {
         <td>{entry.row + 1}</td>
         <td><b data-result={*result}>{*result}</b></td>
         {for cells.map(|cell| html! { <td><bdi>{shorten(cell)}</bdi></td> })}
+        <td>{shorten(reason)}{" "}<strong>{entry.note()}</strong></td>
         <td>
-            {shorten(reason)}{" "}<strong>{entry.note()}</strong>{" "}
             // Encoded afresh: the student's own URL could lead anywhere.
             if let Some(submission) = &entry.submission { <a href={format!("#{}", submission.link())} target="_blank">{"Replay"}</a> }
         </td>

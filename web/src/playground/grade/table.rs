@@ -34,7 +34,9 @@ impl Table {
             text => (DELIMITERS.into_iter().max_by_key(|delimiter| fit(&records(text, *delimiter, true)))?, text),
         };
         let mut records = records(text, delimiter, true);
-        let link_column = |record: &[String]| record.iter().position(|cell| !links::split(cell).1.is_empty());
+        // A form's header may quote the address of an exercise.
+        let has_solution = |cell: &String| links::split(cell).1.iter().any(|link| link.contains('&'));
+        let link_column = |record: &[String]| record.iter().position(has_solution);
         let (first, column) = records.iter().enumerate().find_map(|(row, record)| Some((row, link_column(record)?)))?;
         // The header names the column of links. A title has fewer cells, and a student's row may hold a numeric ID.
         let is_header = |record: &Vec<String>| {

@@ -28,14 +28,14 @@ fn tables_keep_every_row_and_tie_links_to_ids() {
     for (text, header, first_row, expected) in [
         ("$\n\n$ $", "", "", "pending, pending"),
         ("Ada <$>\nBob: $.", "Column 1", "Ada", "pending, pending"),
-        ("007 $\n008 $", "Column 1", "007", "pending, foreign"),
+        ("007 $\n008 $\n009 $", "Column 1", "007", "pending, foreign, foreign"),
         ("\"Ada,$\nBob,$", "Column 1", "\"Ada", "pending, pending"),
         ("Bob,008,ill\nAda,7.0,$", "Column 1/Column 2/Column 3", "Bob/008/ill", "missing, pending"),
         ("\u{feff}sep=;\r\nName;Link\r\nL, A;$\r\n;\r\nBob;", "Name", "L, A", "pending, missing"),
         ("Link;Name, first\r$;L, A\r$;B, C", "Name, first", "L, A", "pending, pending"),
         ("Week 1\t\nURL\tWho\n$\t\"A \"\"B\"\"\nC\"", "Who", "A \"B\"\nC", "pending"),
         ("Student ID,Link\n8,$\n,$\n1.2E+11,$", "Student ID", "8", "foreign, pending, pending"),
-        ("Nr,A,B\n'007,$,#exercise=no-fsync\n9", "Nr", "'007", "pending, missing, missing"),
+        ("Nr,Solve #exercise=early-ack,B\n'007,$,#exercise=no-fsync\n9", "Nr", "'007", "pending, missing, missing"),
     ] {
         let book = read(text);
         let found = [book.table.header.join("/"), book.table.rows[0].cells.join("/"), results(&book)];
