@@ -98,7 +98,7 @@ fn fault_note(group: &Group<'_>, member: &Member<'_>) -> Option<Note> {
 /// Explains the question mark on a running member, which comes from gossip and plays no part in Raft.
 fn suspicion(group: &Group<'_>, member: &Member<'_>) -> Option<String> {
     let (status, _) = group.model.standing(group.model.node(member.node).filter(|_| member.is_running)?);
-    matches!(status, NodeStatus::Suspected | NodeStatus::Dead).then(|| "? gossip suspects it".into())
+    matches!(status, NodeStatus::Suspected | NodeStatus::Dead).then(|| "(? = suspected)".into())
 }
 
 /// States a member's part in an election. A refusal says more than a vote, so it comes first.

@@ -100,18 +100,21 @@ fn draw_band(sheet: &mut Sheet, group: &Group<'_>, (kind, is_strong): (&str, boo
     for (request, area) in requests(group, is_strong).into_iter().zip(<[_; 2]>::from(sides)) {
         let Some(request) = request else { continue };
         let (response, colour) = request::response(group.model, request);
+        let is_earlier = Some(request.started_at) < group.model.focus.step_start;
         let response = match request.outcome {
-            Some(OutcomeView::Found(_)) => format!("{response} ({} ms)", latency_ms(request)),
+            Some(OutcomeView::Found(_)) if !is_earlier => format!("{response} ({} ms)", latency_ms(request)),
             Some(OutcomeView::Failed { .. }) => "failed".into(),
             _ => response,
         };
-        let is_earlier = Some(request.started_at) < group.model.focus.step_start;
         let sent = format!("{}: {}", format::short(&request.client, 12), request::action(request));
         let description = format!("The {title} at {}, {sent}: {response}.", request.node);
         sheet.words.push(description.clone());
         sheet.spots.push(Spot::area(area, description, Selection::Operation(request.id)));
-        let result =
-            if is_earlier { Line::detail(response, font) } else { Line::title(response, large).coloured(colour) };
+        let result = if is_earlier {
+            Line::detail(format!("{response}, earlier"), font)
+        } else {
+            Line::title(response, large).coloured(colour)
+        };
         for (line, share) in [(Line::detail(sent, font), 0.23), (result, 0.7)] {
             line.within(area.width - 4.0).draw(&mut sheet.list, area.at(area.center().x, share));
         }

@@ -185,7 +185,7 @@ fn the_sign_of_suspicion_is_explained_and_every_layer_is_readable_in_a_partition
     world.apply(&split(&["C"]));
     put(&mut world, "x", &"long ".repeat(20));
     world.run_until(world.now() + Duration::from_secs(10));
-    assert!(shows(&world, "? gossip suspects it"));
+    assert!(shows(&world, "(? = suspected)"), "{:?}", Vec::from_iter(sheet(&model(&world), SIZES[5]).list.words()));
     let mut model = model(&world);
     for layer in DRAWING.layers {
         (model.topic, model.focus.layers) = (Some(key("x")), Some([layer.name.into()].into()));
