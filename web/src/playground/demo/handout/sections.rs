@@ -40,16 +40,16 @@ struct Item<'a> {
 pub(super) fn worksheets(demo: &Demo, panels: &[Panel]) -> Html {
     let items = items(panels);
     let sheets = [('A', 0), ('B', 1)].into_iter().take(items.len());
-    let sheet = |(name, first): (char, usize)| {
-        let label = move |number: usize| html! { <span class="handout-number">{format!("{name}{number} ")}</span> };
-        (1..).map(label).zip(items.iter().skip(first).step_by(2))
+    let sheet = |first: usize| {
+        let label = |number: usize| html! { <span class="handout-number">{format!("Q{number} ")}</span> };
+        (1 + first * items.len().div_ceil(2)..).map(label).zip(items.iter().skip(first).step_by(2))
     };
     html! {<>
         for (name, first) in sheets.clone() {
             <section class="handout-questions">
                 <h2>{format!("Questions, sheet {name} ")}<small>{&demo.title}</small></h2>
                 <div class="handout-panels">
-                    for (label, item) in sheet((name, first)) {
+                    for (label, item) in sheet(first) {
                         <div>
                             <p class="handout-note">{label}{sentence(&item.about.caption)}</p>
                             {figure(item.about)}
@@ -65,7 +65,7 @@ pub(super) fn worksheets(demo: &Demo, panels: &[Panel]) -> Html {
                 <h2>{"Solutions "}<small>{&demo.title}</small></h2>
                 <label><input type="checkbox" />{" Show the solutions"}</label>
                 <ol>
-                    for (label, item) in sheets.flat_map(sheet) {
+                    for (label, item) in sheets.flat_map(|(_, first)| sheet(first)) {
                         <li><p class="handout-note">{label}{item.text}</p><p>{item.solution.clone()}</p></li>
                     }
                 </ol>
