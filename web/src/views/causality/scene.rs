@@ -1,6 +1,5 @@
 //! The events on display, and what the drawing and its facts state about the picked ones.
 
-use std::cmp::Ordering;
 use std::ops::Range;
 
 use quorate_core::time::Time;
@@ -68,15 +67,10 @@ impl<'a> Scene<'a> {
     }
 
     pub(super) fn verdict(&self) -> (Token, [String; 2]) {
+        let pair = |one, relation, other| format!("{} {relation} {}", self.name(one), self.name(other));
         match (&self.picked[..], &self.path[..]) {
-            (_, &[from, .., to]) => {
-                let detail = self.comparison(from, to).unwrap_or_else(|| self.path_text());
-                (Token::Quorum, [format!("{} happened before {}", self.name(from), self.name(to)), detail])
-            }
-            (&[one, other], _) => {
-                let detail = self.comparison(one, other).unwrap_or_else(|| "No path leads either way".into());
-                (Token::Lost, [format!("{} and {} are concurrent", self.name(one), self.name(other)), detail])
-            }
+            (_, &[from, .., to]) => (Token::Quorum, [pair(from, "happened before", to), self.path_text()]),
+            (&[x, y], _) => (Token::Lost, [pair(x, "and", y) + " are concurrent", "No path leads either way".into()]),
             (&[only], _) => {
                 let past = format::count(self.order.0[only].vector.iter().sum::<u32>() - 1, "event");
                 (Token::Quorum, [format!("{past} happened before {}", self.name(only)), String::new()])
@@ -90,13 +84,7 @@ impl<'a> Scene<'a> {
         facts.set("events", self.arrows.len());
         facts.set("path", if self.path.is_empty() { "none".into() } else { self.path_text() });
         for event in self.shown.clone() {
-            let others =
-                self.shown.clone().filter(|other| *other != event && self.order.path(event, *other).is_empty());
-            let (name, others) = (self.name(event), Vec::from_iter(others.map(|other| self.name(other))));
-            facts.set(
-                format!("concurrent.{name}"),
-                if others.is_empty() { "none".into() } else { format::list(&others) },
-            );
+            let name = self.name(event);
             facts.set(format!("position.{name}"), event + 1);
             facts.set(format!("lamport.{name}"), self.order.0[event].lamport);
             facts.set(format!("vector.{name}"), self.vector(event));
@@ -110,19 +98,5 @@ impl<'a> Scene<'a> {
 
     fn path_text(&self) -> String {
         Vec::from_iter(self.path.iter().map(|event| self.name(*event))).join(" → ")
-    }
-
-    fn comparison(&self, one: usize, other: usize) -> Option<String> {
-        let (left, right) = self.clock(one).zip(self.clock(other))?;
-        let sign = match self.order.0[one].lamport.cmp(&self.order.0[other].lamport) {
-            Ordering::Less => '<',
-            Ordering::Equal => '=',
-            Ordering::Greater => '>',
-        };
-        Some(match (self.model.focus.shows(&VECTORS), self.path.is_empty()) {
-            (false, _) => format!("Lamport clocks: {left} {sign} {right}"),
-            (true, false) => format!("{left} ≤ {right} in every entry"),
-            (true, true) => format!("{left} and {right}: each has a larger entry"),
-        })
     }
 }

@@ -33,15 +33,6 @@ pub(super) fn is_linearizable(calls: &[Call]) -> bool {
     !states.is_empty()
 }
 
-/// Returns up to `limit` of the orders that real time allows, whatever their reads return.
-pub(super) fn orders(calls: &[Call], limit: usize) -> Vec<Vec<usize>> {
-    let extensions = |order: Vec<usize>| {
-        candidates(calls, order.iter().map(|index| 1_u32 << index).sum())
-            .map(move |next| [&order[..], &[next]].concat())
-    };
-    calls.iter().fold(vec![Vec::new()], |orders, _| orders.into_iter().flat_map(extensions).take(limit).collect())
-}
-
 /// Returns the reads that an order contradicts, each with the value that the register holds at that point.
 pub(super) fn contradictions<'a>(calls: &'a [Call], order: &[usize]) -> Vec<(usize, Value<'a>)> {
     let (mut held, mut found) = (None, Vec::new());
@@ -84,7 +75,6 @@ mod tests {
             };
             let mut allowed: Vec<Vec<usize>> = (0..count.pow(count as u32)).map(digits).collect();
             allowed.retain(|order| (0..count).all(|at| order[..at].iter().all(|other| may_follow(order[at], *other))));
-            prop_assert_eq!(&orders(&calls, usize::MAX), &allowed);
             prop_assert_eq!(is_linearizable(&calls), allowed.iter().any(|it| contradictions(&calls, it).is_empty()));
         }
     }

@@ -23,15 +23,13 @@ use crate::views::common::sheet::{Sheet, Spot};
 use crate::views::common::verdict;
 
 const POINTS: Layer = Layer { name: "points", label: Some("Linearization points"), is_default: true };
-const ORDERS: Layer = Layer { name: "orders", label: Some("The checker’s verdict"), is_default: true };
-/// The most orders that are listed.
-const ORDERS_MAX: usize = 3;
+const CHECKER: Layer = Layer { name: "checker", label: Some("The checker’s verdict"), is_default: true };
 const COLOURS: [Token; 4] = [Token::Client, Token::Copy, Token::Repair, Token::Hint];
 
 pub(super) const DRAWING: Drawing = Drawing {
     draw,
     is_animated: true,
-    layers: &[POINTS, ORDERS],
+    layers: &[POINTS, CHECKER],
     facts: |model| Scene::of(model, model.playback.now).facts(),
     controls: None,
 };
@@ -41,8 +39,7 @@ fn draw(model: &Model, size: Size, now: Time) -> Sheet {
     if scene.bars.iter().any(|bar| bar.operation.is_change || bar.operation.deadline.is_some()) {
         return Cluster::notice(model, size, now, "This key is not a register. Use one without a CRDT or a TTL.");
     }
-    let (has_points, has_orders) = (model.focus.shows(&POINTS), model.focus.shows(&ORDERS));
-    let title = title(&scene, has_orders);
+    let (has_points, title) = (model.focus.shows(&POINTS), title(&scene, model.focus.shows(&CHECKER)));
     let mut cluster = Cluster::new(model, size, now, vec![title.clone()]);
     let whole = cluster.strip(size.area(), &[], |_| true).inset(if size.is_narrow() { 6.0 } else { 2.0 * font }, 0.0);
     cluster.labels.write_at(Point::new(whole.center().x, font), &[Line::title(title, font).within(whole.width)]);
@@ -72,12 +69,6 @@ fn draw(model: &Model, size: Size, now: Time) -> Sheet {
     if has_points {
         Line::detail("register", font).draw(&mut cluster.sheet.list, head(register).center());
         draw_register(&mut cluster, &scene, register);
-    } else if has_orders {
-        draw_orders(
-            &mut cluster,
-            &scene,
-            Area { top: register.top - font, height: whole.bottom() - register.top + font, ..whole },
-        );
     }
     let key = model.key_on_display();
     cluster.traffic(|it| {
@@ -144,32 +135,6 @@ fn draw_register(cluster: &mut Cluster<'_>, scene: &Scene<'_>, row: Area) {
         if let Some(write) = write.filter(|_| area.width > 2.0 * cluster.font) {
             let line = Line::title(value_text(scene.calls[write].value.as_deref()), cluster.font);
             line.within(area.width - 2.0).draw(&mut cluster.sheet.list, area.center());
-        }
-    }
-}
-
-/// Lists the orders that real time allows, and marks the reads that each contradicts.
-fn draw_orders(cluster: &mut Cluster<'_>, scene: &Scene<'_>, area: Area) {
-    let (orders, font, count) = (checker::orders(&scene.calls, ORDERS_MAX + 1), cluster.font, scene.calls.len() as f64);
-    let heading = if orders.len() > ORDERS_MAX {
-        "Some orders that real time allows"
-    } else {
-        "All orders that real time allows"
-    };
-    let at = |x: f64, row: usize| area.at(x, (row as f64 + 0.5) / (ORDERS_MAX + 1) as f64);
-    Line::detail(heading, font).draw(&mut cluster.sheet.list, at(area.center().x, 0));
-    let pitch = (area.width / (count + 0.6)).min(7.5 * font);
-    let x = |column: f64| area.center().x + (column - (count - 1.0) / 2.0) * pitch;
-    for (row, order) in (1..=ORDERS_MAX).zip(&orders) {
-        let (contradicted, sheet) = (checker::contradictions(&scene.calls, order), &mut cluster.sheet);
-        sheet.words.push(format!("{}: {}.", scene.order_text(order), format::count(contradicted.len(), "wrong read")));
-        sign::vote(&mut sheet.list, at(x(-0.68), row), 0.6 * font, contradicted.is_empty());
-        for (column, call) in order.iter().enumerate() {
-            let is_contradicted = contradicted.iter().any(|(read, _)| read == call);
-            let (weight, ink, width) = if is_contradicted { (700, Token::Lost, 2.0) } else { (450, Token::Ink2, 0.6) };
-            let cell = Area::around(at(x(column as f64), row), pitch - 6.0, 1.45 * font);
-            sheet.list.push(cell.rounded(5.0), Style::stroke(ink, width));
-            Line::new(scene.name(*call), font, weight, ink).within(cell.width).draw(&mut sheet.list, cell.center());
         }
     }
 }

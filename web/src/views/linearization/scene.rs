@@ -69,18 +69,18 @@ impl<'a> Scene<'a> {
         scene
     }
 
-    pub(super) fn name(&self, call: usize) -> String {
+    fn name(&self, call: usize) -> String {
         let Call { is_write, value, .. } = &self.calls[call];
         format!("{} {}", if *is_write { "write" } else { "read" }, value_text(value.as_deref()))
     }
 
-    pub(super) fn order_text(&self, order: &[usize]) -> String {
-        Vec::from_iter(order.iter().map(|call| self.name(*call))).join(" → ")
+    fn order_text(&self) -> String {
+        Vec::from_iter(self.order.iter().map(|call| self.name(*call))).join(" → ")
     }
 
     /// Judges the viewer's points.
     pub(super) fn verdict(&self) -> (Token, [String; 2]) {
-        let order = self.order_text(&self.order);
+        let order = self.order_text();
         let Some(&(read, held)) = checker::contradictions(&self.calls, &self.order).first() else {
             return (Token::Quorum, ["This order explains every read".into(), order]);
         };
@@ -93,8 +93,7 @@ impl<'a> Scene<'a> {
         let contradicted = checker::contradictions(&self.calls, &self.order);
         facts.set("contradicted", contradicted.first().map_or("none", |(read, _)| &self.clients[*read]));
         facts.set("linearizable", if checker::is_linearizable(&self.calls) { "yes" } else { "no" });
-        facts.set("order", self.order_text(&self.order));
-        facts.set("orders", checker::orders(&self.calls, usize::MAX).len());
+        facts.set("order", self.order_text());
         self.bars.iter().for_each(|bar| facts.set(format!("last.{}", bar.operation.client), bar.label.join(" ")));
         facts
     }
