@@ -63,17 +63,14 @@ describe("grading", () => {
 
       const [download] = await Promise.all([page.waitForEvent("download"), press(page, "Download CSV")]);
       const lines = (await readFile(await download.path(), "utf8")).split("\r\n");
-      assert.match(lines[0], /^\ufeff"No\.";"Name";"ID";"ID in link";"Exercise";"Result";"Exercises passed";/);
-      assert.match(lines[1], /^"1";"'=1\+1";"7";"'007";"early-ack";"passed";"1";/);
-      assert.match(lines[3], /"foreign";"0";/);
+      assert.match(lines[0], /^\ufeff"No\.";"Name";"ID";"ID in link";"Exercise";"Result";"Reason";/);
+      assert.match(lines[1], /^"1";"'=1\+1";"7";"'007";"early-ack";"passed";/);
+      assert.match(lines[3], /"foreign";.*"Same solution as no\. 1\."/);
       assert.match(lines[4], /^"4";"Müller; Z";"Zoë";/);
 
-      await page.getByRole("combobox").selectOption("no column");
-      await press(page, "3 passed");
-      assert.deepEqual(await results(page), ["passed", "passed", "passed"]);
-      await paste(page, ["ID,Link", `7,${bond}`]);
-      assert.deepEqual(await results(page), ["passed"]);
-      assert.equal(await page.locator("option:checked").textContent(), "ID");
+      await press(page, "2 passed");
+      assert.deepEqual(await results(page), ["passed", "passed"]);
+      await page.getByText("checked against the column “ID”").waitFor();
     }));
 
   test("a dropped UTF-16 file of 3,000 links is listed in pages, which an unusable input leaves in place", () =>

@@ -1,15 +1,13 @@
 //! The page's component: it takes the input, and sends the Worker one submission at a time.
 
-use gloo::events::{EventListener, EventListenerOptions};
 use gloo::timers::callback::Timeout;
-use gloo::utils::{document, window};
-use wasm_bindgen::JsCast;
+use gloo::utils::document;
 use wasm_bindgen_futures::JsFuture;
 use web_sys::{File, FileList, HtmlInputElement, HtmlTextAreaElement, TextDecoder};
 use yew::prelude::*;
 
 use super::gradebook::Gradebook;
-use super::results::{self, Action, Filter};
+use super::results::{self, Filter};
 use super::table::{self, Table};
 use crate::components::icon;
 use crate::model::exercise::{Request, Response};
@@ -27,7 +25,8 @@ pub(crate) enum Msg {
     Text(Result<String, &'static str>),
     /// `None` if the Worker crashed or timed out.
     Worker(Option<Box<Response>>),
-    Results(Action),
+    Filter(Filter),
+    Download,
 }
 
 #[derive(Default)]
@@ -39,7 +38,6 @@ pub(crate) struct GradePage {
     worker: Option<Link>,
     /// Set while a replay is in progress.
     timeout: Option<Timeout>,
-    _drop_listener: Option<EventListener>,
 }
 
 impl GradePage {
@@ -73,27 +71,19 @@ impl Component for GradePage {
     type Message = Msg;
     type Properties = ();
 
-    fn create(context: &Context<Self>) -> Self {
+    fn create(_: &Context<Self>) -> Self {
         document().set_title("Grade homework · Quorate");
-        let (link, options) = (context.link().clone(), EventListenerOptions::enable_prevent_default());
-        let listener = EventListener::new_with_options(&window(), "drop", options, move |event| {
-            let files = event.dyn_ref::<DragEvent>().and_then(DragEvent::data_transfer).and_then(|data| data.files());
-            if files.as_ref().is_some_and(|files| files.length() > 0) {
-                event.prevent_default();
-                link.send_message(Msg::Files(files));
-            }
-        });
-        Self { _drop_listener: Some(listener), ..Self::default() }
+        Self::default()
     }
 
     fn update(&mut self, context: &Context<Self>, msg: Msg) -> bool {
-        match (msg, &mut self.book) {
-            (Msg::Files(Some(files)), _) if files.length() > 1 => self.error = "Drop one file at a time.",
-            (Msg::Files(files), _) => {
+        match msg {
+            Msg::Files(Some(files)) if files.length() > 1 => self.error = "Drop one file at a time.",
+            Msg::Files(files) => {
                 let Some(file) = files.and_then(|files| files.get(0)) else { return false };
                 context.link().send_future(async move { Msg::Text(read(&file).await) });
             }
-            (Msg::Text(text), _) => {
+            Msg::Text(text) => {
                 let table = text.and_then(|text| Table::read(&text).ok_or(NO_LINKS));
                 self.error = table.as_ref().err().copied().unwrap_or_default();
                 let Ok(table) = table else { return true };
@@ -101,14 +91,9 @@ impl Component for GradePage {
                 self.restart(context);
                 focus_on("#grade-results");
             }
-            (Msg::Worker(response), _) => self.receive(context, response.as_deref()),
-            (Msg::Results(Action::Filter(filter)), _) => self.filter = filter,
-            (Msg::Results(Action::IdColumn(column)), Some(book)) => {
-                book.set_id_column(column);
-                self.filter = Filter::default();
-            }
-            (Msg::Results(Action::Download), Some(book)) => save("quorate-grades.csv", &book.to_csv()),
-            (Msg::Results(_), None) => {}
+            Msg::Worker(response) => self.receive(context, response.as_deref()),
+            Msg::Filter(filter) => self.filter = filter,
+            Msg::Download => self.book.iter().for_each(|book| save("quorate-grades.csv", &book.to_csv())),
         }
         true
     }
@@ -120,7 +105,12 @@ impl Component for GradePage {
             link.callback(|event: Event| Msg::Files(event.target_unchecked_into::<HtmlInputElement>().files()));
         // Otherwise, choosing the same file again would fire no event.
         let reset = |event: MouseEvent| event.target_unchecked_into::<HtmlInputElement>().set_value("");
-        html! {<div class="grade">
+        let ondrop = link.batch_callback(|event: DragEvent| {
+            let files = event.data_transfer()?.files().filter(|files| files.length() > 0)?;
+            event.prevent_default();
+            Some(Msg::Files(Some(files)))
+        });
+        html! {<div class="grade" {ondrop}>
             <header class="site-header">
                 <a class="site-name" href="#">{icon::logo()}<span>{"Quorate"}</span></a>
                 <nav aria-label="Site"><a href="#demos">{"Course"}</a><a href="./manual/docs/grading.html">{"Help"}</a></nav>
@@ -139,7 +129,9 @@ impl Component for GradePage {
                     </label>
                     <p class="bad" role="alert">{self.error}</p>
                 </div>
-                if let Some(book) = &self.book { {results::view(book, self.filter, &link.callback(Msg::Results))} }
+                if let Some(book) = &self.book {
+                    {results::view(book, self.filter, &link.callback(Msg::Filter), &link.callback(|()| Msg::Download))}
+                }
             </main>
         </div>}
     }

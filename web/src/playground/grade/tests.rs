@@ -20,7 +20,7 @@ fn read(text: &str) -> Gradebook {
 }
 
 fn results(book: &Gradebook) -> String {
-    book.entries.iter().map(|entry| entry.grade().0).collect::<Vec<_>>().join(", ")
+    book.entries.iter().map(|entry| entry.grade.0).collect::<Vec<_>>().join(", ")
 }
 
 #[test]
