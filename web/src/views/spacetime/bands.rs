@@ -1,41 +1,54 @@
 //! Hatched bands, drawn below everything else, that mark a lane as unreachable from a link's cut until it heals.
 
-use std::collections::BTreeMap;
+use std::collections::BTreeSet;
 
 use quorate_core::id::NodeId;
 use quorate_core::time::Time;
 use quorate_core::view::LinkView;
 
 use super::Lanes;
-use super::positions::LaneMap;
+use super::scene::Scene;
 use crate::model::Model;
 use crate::model::faults::{self, Fault};
 use crate::render::draw_list::{Align, DrawList, Shape, Style, Token};
 
 /// Hatches the lanes that were unreachable within the visible range.
-pub(super) fn draw(list: &mut DrawList, model: &Model, lanes: &Lanes, cast: &LaneMap<'_>) {
-    for ((since, until), links) in cuts(model, lanes) {
-        for fault in faults::of_links(&model.view.nodes, &links) {
-            band(list, lanes, cast, &fault, since, until);
-        }
+pub(super) fn draw(list: &mut DrawList, scene: &Scene<'_>) {
+    for (fault, since, until) in cuts(scene.model, scene.lanes) {
+        band(list, scene, &fault, since, until);
     }
 }
 
-/// Returns the visible cut links, grouped by the times at which they were cut and healed.
-fn cuts(model: &Model, lanes: &Lanes) -> BTreeMap<(Time, Option<Time>), Vec<LinkView>> {
-    let mut cuts: BTreeMap<_, Vec<LinkView>> = BTreeMap::new();
-    let seen = model.trace.outages().filter(|link| {
-        link.cut && link.since <= lanes.now.min(lanes.end) && link.until.is_none_or(|until| until > lanes.start)
-    });
-    for link in seen {
-        let (from, to, since) = (link.from.clone(), link.to.clone(), link.since);
-        let cut = LinkView { from, to, cut: true, loss_per_million: link.loss_per_million, since };
-        cuts.entry((since, link.until)).or_default().push(cut);
+/// Returns the visible cuts and partitions, each with its start and end. Links that were cut one by one may add up to a
+/// partition.
+fn cuts(model: &Model, lanes: &Lanes) -> Vec<(Fault, Time, Option<Time>)> {
+    let seen: Vec<_> = (model.trace.outages())
+        .filter(|it| it.cut && it.since <= lanes.now.min(lanes.end) && it.until.is_none_or(|until| until > lanes.start))
+        .collect();
+    let changes: BTreeSet<_> = seen.iter().flat_map(|link| [Some(link.since), link.until]).flatten().collect();
+    let mut cuts: Vec<(Fault, Time, Option<Time>)> = Vec::new();
+    for at in changes.into_iter().take_while(|at| *at <= lanes.end) {
+        let active = seen.iter().filter(|link| link.since <= at && link.until.is_none_or(|until| at < until));
+        let links = active.map(|it| LinkView {
+            from: it.from.clone(),
+            to: it.to.clone(),
+            cut: true,
+            loss_per_million: 0,
+            since: Time::ZERO,
+        });
+        let mut new = faults::of_links(&model.view.nodes, &links.collect::<Vec<_>>());
+        for (fault, _, until) in cuts.iter_mut().filter(|(.., until)| until.is_none()) {
+            *until = (!new.contains(fault)).then_some(at);
+            new.retain(|other| other != fault);
+        }
+        cuts.extend(new.into_iter().map(|fault| (fault, at, None)));
     }
+    cuts.retain(|(.., until)| until.is_none_or(|until| until > lanes.start));
     cuts
 }
 
-fn band(list: &mut DrawList, lanes: &Lanes, cast: &LaneMap<'_>, fault: &Fault, since: Time, until: Option<Time>) {
+fn band(list: &mut DrawList, scene: &Scene<'_>, fault: &Fault, since: Time, until: Option<Time>) {
+    let Scene { lanes, cast, .. } = scene;
     let unreachable: Vec<NodeId> = match fault {
         Fault::Link { to, .. } => vec![to.clone()],
         Fault::Partition { groups, .. } => {
@@ -66,7 +79,7 @@ fn band(list: &mut DrawList, lanes: &Lanes, cast: &LaneMap<'_>, fault: &Fault, s
         }
         if index == 0 && !lanes.downward {
             let at = lanes.turned(from + 7.0, middle - half - 3.0);
-            list.text(at, fault.title(), 11.5, 550, Align::Start, Token::Lost);
+            scene.note(at, fault.title(), 550, Align::Start, Token::Lost);
         }
     }
 }

@@ -53,7 +53,7 @@ pub fn canvas_content(model: &Model, lanes: &Lanes) -> CanvasContent {
     }
     evicted::draw(&mut list, &scene);
     axis(&mut list, lanes);
-    bands::draw(&mut list, model, lanes, &scene.cast);
+    bands::draw(&mut list, &scene);
     plain_lanes(&mut list, &scene);
     for node in &model.view.nodes {
         node_lane(&mut list, model, lanes, &scene.cast, &node.node);

@@ -150,6 +150,13 @@ fn a_partition_hatches_the_lanes_of_the_smaller_side() {
 }
 
 #[test]
+fn links_that_are_cut_in_turn_add_up_to_a_partition() {
+    let mut fixture = cluster(3).cut(&["A>B", "B>A", "A>C", "C>A"]);
+    fixture.view.links[2..].iter_mut().for_each(|link| link.since = Time::from_ms(2_400));
+    assert_words(&drawn(fixture, vec![], Selection::Nothing), &["A ↔ B cut", "split A | B C"]);
+}
+
+#[test]
 fn a_bar_is_hit_where_it_is_drawn() {
     let model = model_with(cluster(5).put(7, None), vec![]);
     let lanes = lanes_at(&model, 2_420);
