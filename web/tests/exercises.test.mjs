@@ -6,7 +6,7 @@ import { load, open, serveFiles } from "./harness.mjs";
 import { shared } from "./pages.mjs";
 import { entries, request, spot, touch } from "./stage.mjs";
 
-const LAPTOP = { viewport: { width: 1280, height: 720 }, permissions: ["clipboard-read"] };
+const LAPTOP = { viewport: { width: 1280, height: 720 }, permissions: ["clipboard-read", "clipboard-write"] };
 const PHONE = { viewport: { width: 390, height: 664 }, hasTouch: true, isMobile: true, colorScheme: "dark" };
 const STUDENT = "<b>zoë</b> & 007";
 
@@ -14,10 +14,9 @@ async function visit(options, address, body) {
   const { page, problems, close } = await open(shared.browser, { defaultPanes: true, reducedMotion: "reduce", ...options });
   try {
     await page.goto(new URL(address, shared.files.address).href);
-    const result = await body(page);
+    await body(page);
     // Leaving a page aborts its downloads.
     assert.deepEqual(problems.filter((problem) => !problem.startsWith("net::ERR_ABORTED")), []);
-    return result;
   } finally {
     await close();
   }
@@ -48,9 +47,29 @@ async function loseAWrite(page) {
   await assertUsable(page, "solved");
 }
 
+async function assertRemembered(page, link) {
+  await page.reload();
+  assert.equal(await handedIn(page), link);
+  await button(page, "Start over").click();
+  await button(page, "Task").click();
+  await page.getByRole("link", { name: "Open your solution" }).click();
+  assert.equal(await handedIn(page), link);
+  assert.match(await page.evaluate(() => localStorage.getItem("quorate.completed")), /early-ack/);
+}
+
+async function assertOnlyWatched(page, link) {
+  assert.equal(await page.locator(".hand-in label").textContent(), `The solution of ${STUDENT}`);
+  await button(page, "Replay").click();
+  assert.deepEqual(await entries(page, "Node B"), ["Inspect"]);
+  await shows(page, "solved");
+  assert.deepEqual(await page.evaluate(() => Object.keys(localStorage)), []);
+  await page.goto(link.slice(0, -5));
+  assert.match(await page.getByRole("alert").textContent(), /cut off/);
+}
+
 describe("exercises", { concurrency: true }, () => {
-  test("a solution is explained, survives a reload, and replays in another browser without a trace", async () => {
-    const link = await visit(LAPTOP, "#exercise=early-ack", async (page) => {
+  test("a solution is explained, survives a reload, and replays in another browser without a trace", () =>
+    visit(LAPTOP, "#exercise=early-ack", async (page) => {
       await loseAWrite(page);
       assert.match(await page.locator(":focus h2").textContent(), /“<i>tea” was acknowledged/);
       assert.match(await page.locator("p.rule-right").textContent(), /never acknowledged/);
@@ -61,25 +80,8 @@ describe("exercises", { concurrency: true }, () => {
       await button(page, "Copy link").click();
       await button(page, "Copied").waitFor();
       const copied = await page.evaluate(() => navigator.clipboard.readText());
-      await page.reload();
-      assert.equal(await handedIn(page), copied);
-      await button(page, "Start over").click();
-      await button(page, "Task").click();
-      await page.getByRole("link", { name: "Open your solution" }).click();
-      assert.equal(await handedIn(page), copied);
-      assert.match(await page.evaluate(() => localStorage.getItem("quorate.completed")), /early-ack/);
-      return copied;
-    });
-    await visit(LAPTOP, link, async (page) => {
-      assert.equal(await page.locator(".hand-in label").textContent(), `The solution of ${STUDENT}`);
-      await button(page, "Replay").click();
-      assert.deepEqual(await entries(page, "Node B"), ["Inspect"]);
-      await shows(page, "solved");
-      assert.deepEqual(await page.evaluate(() => Object.keys(localStorage)), []);
-      await page.goto(link.slice(0, -5));
-      assert.match(await page.getByRole("alert").textContent(), /cut off/);
-    });
-  });
+      await Promise.all([assertRemembered(page, copied), visit(LAPTOP, copied, (other) => assertOnlyWatched(other, copied))]);
+    }));
 
   test("a practice run on a phone has tips and Undo, but no link", () =>
     visit(PHONE, "#exercise=stale-leader", async (page) => {
