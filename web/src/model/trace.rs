@@ -224,9 +224,7 @@ impl Trace {
             trace.log.add(event);
             trace.record_event(event);
         }
-        for operation in operations {
-            operation.ended_at.inspect(|ended_at| trace.record_operation(operation, *ended_at));
-        }
+        operations.into_iter().for_each(|it| trace.record_operation(it, it.ended_at.unwrap_or(Time(u64::MAX))));
         trace
     }
 

@@ -168,18 +168,6 @@ pub fn copy(text: &str) {
     }
 }
 
-/// Selects the text of an input field and copies it, also outside a secure context. Returns true on success.
-pub(crate) fn copy_field(selector: &str) -> bool {
-    #[wasm_bindgen]
-    extern "C" {
-        #[wasm_bindgen(js_namespace = document, js_name = execCommand)]
-        fn exec_command(name: &str) -> bool;
-    }
-    let Ok(Some(field)) = document().query_selector(selector) else { return false };
-    field.unchecked_into::<HtmlInputElement>().select();
-    exec_command("copy")
-}
-
 /// Downloads text as a file.
 pub fn save(name: &str, text: &str) {
     if let Ok(blob) = Blob::new_with_str_sequence(&Array::of1(&text.into())) {

@@ -7,20 +7,18 @@ use quorate_core::sim::player::Command;
 use quorate_core::time::Time;
 use yew::Callback;
 
-use super::msg::Msg;
-use super::storage::{self, STUDENT_KEY};
 use crate::components::shortcuts::Shortcut;
-use crate::model::exercise::{Evidence, Exercise, Request, Response, Submission, Verdict};
+use crate::model::exercise::{Exercise, Request, Response, Submission, Verdict};
 use crate::model::solution_link::{LinkError, SolutionLink, student_id};
-use crate::model::{Selection, Snapshot, pacing};
+use crate::model::{Model, Selection, Snapshot, pacing};
 use crate::platform::browser::{self, now_ms, show_address};
 use crate::platform::worker::{self, Link};
 use crate::playground::demo::session::{REFRESH_MS, turn_to};
 use crate::playground::progress;
 use crate::playground::syllabus::Kind;
 use crate::views::common::msg::ViewMsg;
-use crate::views::spacetime::counterexample;
 
+const STUDENT_KEY: &str = "quorate.student";
 const WORKER_FAILED: &str = "The simulator could not load, or has stopped. Reload the page to continue.";
 
 #[derive(PartialEq, Eq)]
@@ -33,11 +31,23 @@ pub(super) enum Screen {
     Failed(String),
 }
 
-pub(super) struct Solution {
-    pub(super) evidence: Evidence,
-    pub(super) diagram: yew::Html,
-    pub(super) url: String,
-    pub(super) is_copied: bool,
+pub(crate) enum Msg {
+    /// A message from the Worker; `None` if it has failed.
+    Response(Option<Box<Response>>),
+    View(ViewMsg),
+    Shortcut(Shortcut),
+    /// The text of the student ID field.
+    Typed(String),
+    /// Leaves the task, with the typed student ID (true) or for practice.
+    Start(bool),
+    StartOver,
+    ShowTask,
+    Tip,
+    Wait,
+    /// Starts or ends the replay of a judged run.
+    Replay(bool),
+    Copied,
+    Refresh,
 }
 
 pub(super) struct Attempt {
@@ -48,9 +58,8 @@ pub(super) struct Attempt {
     pub(super) student: Option<String>,
     /// True for a link that this browser did not make. It can only be watched, and leaves no trace.
     pub(super) is_visitor: bool,
-    pub(super) solution: Option<Solution>,
-    /// The reason why the judge has rejected the run.
-    pub(super) rejection: Option<String>,
+    pub(super) verdict: Option<Verdict>,
+    pub(super) is_copied: bool,
     pub(super) tips: usize,
     pub(super) snapshot: Snapshot,
     pub(super) dispatch: Callback<Msg>,
@@ -64,16 +73,19 @@ impl Attempt {
     /// Starts the Worker at once, so that it loads while the student reads the task.
     pub(super) fn open(exercise: &'static Exercise, fragment: &str, dispatch: Callback<Msg>) -> Self {
         let receive = dispatch.reform(Msg::Response);
+        let mut model = Model::default();
+        (model.stage, model.topic) = (exercise.view, Some(exercise.key.clone()));
+        (model.focus.traffic, model.focus.is_strong) = (Some(exercise.traffic.clone()), exercise.setting.strong);
         let mut attempt = Self {
             exercise,
             screen: Screen::Task,
             typed: browser::kept(STUDENT_KEY).unwrap_or_default(),
             student: None,
             is_visitor: false,
-            solution: None,
-            rejection: None,
+            verdict: None,
+            is_copied: false,
             tips: 0,
-            snapshot: Snapshot { model: Rc::default(), revision: 0 },
+            snapshot: Snapshot { model: Rc::new(model.into()), revision: 0 },
             dispatch,
             span: Default::default(),
             worker: Link::open(worker::HOMEWORK, move |response| receive.emit(response)).ok(),
@@ -82,9 +94,9 @@ impl Attempt {
         match SolutionLink::read(fragment).and_then(|link| Submission::from_link(&link).ok_or(LinkError::Broken)) {
             _ if attempt.worker.is_none() => attempt.screen = Screen::Failed(WORKER_FAILED.into()),
             Ok(submission) => {
-                let link = submission.link();
-                attempt.is_visitor = storage::solution(&link.exercise, &link.student) != Some(link.to_string());
-                (attempt.student, attempt.screen) = (Some(link.student), Screen::Starting);
+                let saved = browser::kept(&solution_key(&exercise.id, &submission.student));
+                attempt.is_visitor = saved != Some(submission.link().to_string());
+                (attempt.student, attempt.screen) = (Some(submission.student.clone()), Screen::Starting);
                 attempt.send(Request::Replay(submission));
             }
             Err(LinkError::NoSolution) => {}
@@ -97,10 +109,7 @@ impl Attempt {
     pub(super) fn update(&mut self, msg: Msg) -> bool {
         let is_playing = self.snapshot.model.borrow().playback.playing;
         match msg {
-            Msg::Response(Some(response)) => {
-                self.receive(*response);
-                return false;
-            }
+            Msg::Response(Some(response)) => return self.receive(*response),
             Msg::Response(None) => self.screen = Screen::Failed(WORKER_FAILED.into()),
             Msg::View(msg) => self.touch(msg),
             Msg::Shortcut(Shortcut::PlayOrPause) => self.send(if is_playing { Command::Pause } else { Command::Play }),
@@ -115,7 +124,7 @@ impl Attempt {
             Msg::Tip => self.tips = self.exercise.tips.len().min(self.tips + 1),
             Msg::Wait => self.send(Request::Wait),
             Msg::Replay(is_on) => self.replay(is_on),
-            Msg::Copy => self.solution.iter_mut().for_each(|it| it.is_copied = browser::copy_field(".hand-in input")),
+            Msg::Copied => self.is_copied = true,
             Msg::Refresh => self.refresh = None,
         }
         self.snapshot.revision += 1;
@@ -148,35 +157,28 @@ impl Attempt {
     fn start(&mut self, student: String) {
         show_address(&format!("exercise={}", self.exercise.id));
         (self.student, self.screen) = (Some(student.clone()), Screen::Starting);
-        (self.solution, self.rejection) = (None, None);
         self.send(Request::Start { exercise: self.exercise.id.clone(), student });
         self.send(Command::Play);
     }
 
     fn replay(&mut self, is_on: bool) {
-        self.send(Command::Pause);
-        self.send(Command::Seek(if is_on { self.span.0 } else { self.span.1 }));
-        if is_on {
-            self.send(Command::Play);
-        }
+        let [begin, end] = [self.span.0, self.span.1].map(Command::Seek);
+        let commands = if is_on { [begin, Command::Play] } else { [Command::Pause, end] };
+        commands.into_iter().for_each(|command| self.send(command));
         self.show(if is_on { Screen::Replay } else { Screen::Run });
     }
 
-    fn receive(&mut self, response: Response) {
+    fn receive(&mut self, response: Response) -> bool {
         match response {
-            Response::Started { begin } => {
-                let (model, exercise) = (&mut *self.snapshot.model.borrow_mut(), self.exercise);
-                (model.stage, model.topic, self.span.0) = (exercise.view, Some(exercise.key.clone()), begin);
-                (model.focus.traffic, model.focus.is_strong) =
-                    (Some(exercise.traffic.clone()), exercise.setting.strong);
-            }
+            Response::Started { begin } => self.span.0 = begin,
             Response::Pacer(response) => self.absorb(*response),
-            Response::Judged(Some(judged)) => self.conclude(&judged.0, judged.1),
-            Response::Judged(None) => (self.solution, self.rejection) = (None, None),
+            Response::Judged(Some(judged)) => self.conclude(&judged.0.link(), judged.1),
+            Response::Judged(None) => self.verdict = None,
             Response::Ready | Response::Graded(_) => {}
         }
         let dispatch = self.dispatch.clone();
         self.refresh.get_or_insert_with(|| Timeout::new(REFRESH_MS, move || dispatch.emit(Msg::Refresh)));
+        false
     }
 
     fn absorb(&mut self, pacing::Response { update, pacing }: pacing::Response) {
@@ -195,24 +197,15 @@ impl Attempt {
         }
     }
 
-    fn conclude(&mut self, submission: &Submission, verdict: Verdict) {
-        self.span.1 = self.snapshot.model.borrow().playback.now;
-        let Verdict::Passed(evidence) = verdict else {
-            self.rejection = Some(verdict.reason());
-            return;
-        };
-        let link = submission.link();
-        if !self.is_visitor {
+    fn conclude(&mut self, link: &SolutionLink, verdict: Verdict) {
+        if matches!(verdict, Verdict::Passed(_)) && !self.is_visitor {
             progress::complete(Kind::Exercise, &link.exercise);
+            if !link.student.is_empty() {
+                browser::keep(&solution_key(&link.exercise, &link.student), &link.to_string());
+                show_address(&link.to_string());
+            }
         }
-        if !self.is_visitor && !link.student.is_empty() {
-            storage::save_solution(&link);
-            show_address(&link.to_string());
-        }
-        let diagram = counterexample::figure(&self.snapshot.model.borrow(), &evidence);
-        let url = format!("{}#{link}", browser::page_address());
-        self.solution = Some(Solution { evidence, diagram, url, is_copied: false });
-        self.show(Screen::Run);
+        (self.verdict, self.is_copied, self.span.1) = (Some(verdict), false, self.snapshot.model.borrow().playback.now);
     }
 
     /// Handles the stage and the inspector, which is open while something is selected.
@@ -232,4 +225,9 @@ impl Attempt {
         }
         self.send(Command::Watch(model.key_to_watch()));
     }
+}
+
+/// Names the stored URL fragment of a student's latest solution.
+pub(super) fn solution_key(exercise: &str, student: &str) -> String {
+    format!("quorate.solution.{exercise}.{student}")
 }

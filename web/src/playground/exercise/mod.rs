@@ -1,20 +1,16 @@
 //! The page of a "Find the bug" exercise: its task, the cluster to break, and the explanation of a solution.
 
 mod attempt;
-mod msg;
 mod run;
 mod solved;
-mod storage;
 mod task;
 
 use gloo::events::EventListener;
 use gloo::utils::document;
 use yew::prelude::*;
 
-use self::attempt::{Attempt, Screen};
-use self::msg::Msg;
+use self::attempt::{Attempt, Msg, Screen};
 use super::frame::Frame;
-use super::syllabus::Kind;
 use crate::components::key_listener::on_shortcut_if;
 use crate::components::shortcuts::Shortcut;
 use crate::model::exercise::{Exercise, Verdict};
@@ -60,8 +56,7 @@ impl Component for ExercisePage {
 
     fn view(&self, context: &Context<Self>) -> Html {
         let attempt = self.attempt.as_ref();
-        let unknown = || ("failed", failure(&Verdict::UnknownExercise.reason(), "#demos".into(), "Open the course"));
-        let (state, [stage, controls, sentence, navigation]) = attempt.map_or_else(unknown, |it| self.screen(it));
+        let (state, [stage, controls, sentence, navigation]) = screen(attempt, self.theme);
         let title = attempt.map_or("Exercise", |attempt| &attempt.exercise.title);
         let on_theme = context.link().callback(|()| Msg::Shortcut(Shortcut::Theme));
         html! {
@@ -80,28 +75,17 @@ impl Component for ExercisePage {
     }
 }
 
-impl ExercisePage {
-    /// Returns the name of the state, and the stage, the controls, the sentence and the navigation.
-    fn screen(&self, attempt: &Attempt) -> (&'static str, [Html; 4]) {
-        match (&attempt.screen, &attempt.solution) {
-            (Screen::Failed(reason), _) => {
-                ("failed", failure(reason, Kind::Exercise.address(&attempt.exercise.id), "Open the exercise"))
-            }
-            (Screen::Task, _) => ("briefing", [task::page(attempt), html! {}, task::form(attempt), html! {}]),
-            (Screen::Starting, _) => {
-                ("starting", alone(html! { <p class="demo-notice" role="status">{"Starting the cluster …"}</p> }))
-            }
-            (Screen::Run, Some(solution)) => ("solved", solved::screen(attempt, solution)),
-            (Screen::Run | Screen::Replay, _) => ("running", run::screen(attempt, self.theme)),
-        }
+/// Returns the name of the state, and the stage, the controls, the sentence and the navigation.
+fn screen(attempt: Option<&Attempt>, theme: u32) -> (&'static str, [Html; 4]) {
+    let notice = |role: &'static str, text: &str| {
+        [html! { <p class="demo-notice" {role}>{text}</p> }, html! {}, html! {}, html! {}]
+    };
+    let Some(attempt) = attempt else { return ("failed", notice("alert", &Verdict::UnknownExercise.reason())) };
+    match (&attempt.screen, &attempt.verdict) {
+        (Screen::Failed(reason), _) => ("failed", notice("alert", reason)),
+        (Screen::Task, _) => ("briefing", [task::page(attempt), html! {}, task::form(attempt), html! {}]),
+        (Screen::Starting, _) => ("starting", notice("status", "Starting the cluster …")),
+        (Screen::Run, Some(Verdict::Passed(evidence))) => ("solved", solved::screen(attempt, evidence)),
+        (Screen::Run | Screen::Replay, _) => ("running", run::screen(attempt, theme)),
     }
-}
-
-fn failure(reason: &str, href: String, label: &str) -> [Html; 4] {
-    let leads_on = address().as_ref() != Some(&href);
-    alone(html! { <p class="demo-notice" role="alert">{reason}{" "}if leads_on { <a {href}>{label}</a> }</p> })
-}
-
-fn alone(stage: Html) -> [Html; 4] {
-    [stage, html! {}, html! {}, html! {}]
 }

@@ -2,12 +2,12 @@
 
 use yew::prelude::*;
 
-use super::attempt::{Attempt, Screen};
-use super::msg::Msg;
+use super::attempt::{Attempt, Msg, Screen};
 use super::task;
 use crate::components::shortcuts::Shortcut;
 use crate::components::story;
 use crate::model::Selection;
+use crate::model::exercise::Verdict;
 use crate::playground::demo::session;
 use crate::playground::syllabus::Kind;
 
@@ -16,7 +16,7 @@ pub(super) fn header(attempt: &Attempt) -> Html {
         if let Some(student) = attempt.student.as_deref() {
             <bdi class="exercise-student" title="Student ID">{if student.is_empty() { "Practice" } else { student }}</bdi>
         }
-        if attempt.may_act() && attempt.solution.is_none() {
+        if attempt.may_act() && attempt.verdict.is_none() {
             {button(attempt, "Task", "Read the task, or change the student ID", || Msg::ShowTask)}
         }
     </>}
@@ -36,8 +36,8 @@ pub(super) fn screen(attempt: &Attempt, theme: u32) -> [Html; 4] {
         if is_replay { "The replay begins." } else { "Click or tap a node, link, message or client to act." };
     let status = html! {
         <div class="exercise-status" aria-live="polite">
-            if let Some(reason) = attempt.rejection.as_ref().filter(|_| !is_replay) {
-                <p class="near"><b>{"Not solved: "}</b>{reason}</p>
+            if let Some(verdict) = attempt.verdict.as_ref().filter(|_| !is_replay) {
+                <p class="near"><b>{"Not solved: "}</b>{verdict.reason()}</p>
             } else {
                 {story::narration(&model, invitation)}
                 if !model.playback.playing { <small>{"Paused"}</small> } else if model.pacing.is_resting && !is_replay { <small>{"Your turn"}</small> }
@@ -85,7 +85,7 @@ pub(super) fn exits(attempt: &Attempt) -> Html {
     html! {<>
         if attempt.screen == Screen::Replay {
             {button(attempt, "End replay", "Return to the verdict", || Msg::Replay(false))}
-        } else if attempt.is_visitor || attempt.solution.is_some() {
+        } else if attempt.is_visitor || matches!(attempt.verdict, Some(Verdict::Passed(_))) {
             {button(attempt, "Replay", "Watch the run from its start", || Msg::Replay(true))}
         }
         if attempt.is_visitor {

@@ -2,42 +2,45 @@
 
 use yew::prelude::*;
 
-use super::attempt::{Attempt, Solution};
-use super::msg::Msg;
+use super::attempt::{Attempt, Msg};
 use super::run;
+use crate::model::exercise::Evidence;
+use crate::platform::browser::{address, copy, page_address};
 use crate::playground::syllabus::{self, Kind};
+use crate::views::spacetime::counterexample::figure;
 
-pub(super) fn screen(attempt: &Attempt, solution: &Solution) -> [Html; 4] {
-    let (Solution { evidence, diagram, .. }, exercise) = (solution, attempt.exercise);
+pub(super) fn screen(attempt @ Attempt { exercise, snapshot, .. }: &Attempt, evidence: &Evidence) -> [Html; 4] {
     let explanation = html! {
         <section key="solved" class="exercise-page exercise-solved" aria-labelledby="verdict" tabindex="0">
             <h2 id="verdict"><small>{"Solved "}</small>{&evidence.sentence}</h2>
-            {diagram.clone()}
+            <div class="counterexample" role="img" aria-label="Space-time diagram of the listed events">{figure(&snapshot.model.borrow(), evidence)}</div>
             <ol>for moment in &evidence.moments { <li>{&moment.sentence}</li> }</ol>
             <p class="rule-wrong"><b>{"Why it happened"}</b>{&exercise.explanation}</p>
             <p class="rule-right"><b>{"Without the bug"}</b>{&evidence.without_bug}</p>
         </section>
     };
-    let next = syllabus::after(Kind::Exercise, &exercise.id).map(|id| (Kind::Exercise.address(id), "Next exercise"));
-    let (href, label) = next.unwrap_or_else(|| ("#demos".into(), "Course"));
+    let next = syllabus::after(Kind::Exercise, &exercise.id).filter(|_| !attempt.is_visitor);
     let navigation = html! {
         <div class="frame-navigation">
             {run::exits(attempt)}
-            if !attempt.is_visitor { <a class="button quiet" {href}>{label}</a> }
+            if let Some(id) = next { <a class="button quiet" href={Kind::Exercise.address(id)}>{"Next exercise"}</a> }
         </div>
     };
-    [explanation, html! {}, hand_in(attempt, solution), navigation]
+    [explanation, html! {}, hand_in(attempt), navigation]
 }
 
-fn hand_in(attempt: &Attempt, solution: &Solution) -> Html {
+fn hand_in(attempt: &Attempt) -> Html {
+    let url = || page_address() + &address().unwrap_or_default();
+    let onclick = attempt.dispatch.reform(|()| Msg::Copied).reform(move |_: MouseEvent| copy(&url()));
     let purpose = if attempt.is_visitor { "The solution of " } else { "Hand in this link as " };
     html! {
         <div class="hand-in">
             if let Some(student) = attempt.student.as_ref().filter(|student| !student.is_empty()) {
-                <label><span>{purpose}<bdi>{student}</bdi></span><input readonly=true value={solution.url.clone()} /></label>
-                <button class="button" aria-live="polite" onclick={attempt.dispatch.reform(|_| Msg::Copy)}>
-                    {if solution.is_copied { "Copied" } else { "Copy link" }}
-                </button>
+                <label><span>{purpose}<bdi>{student}</bdi></span><input readonly=true value={url()} /></label>
+                // Only a secure context has a clipboard.
+                if gloo::utils::window().is_secure_context() {
+                    <button class="button" aria-live="polite" {onclick}>{if attempt.is_copied { "Copied" } else { "Copy link" }}</button>
+                }
             } else {
                 <p>{"A practice run cannot be handed in."}</p>
                 if !attempt.is_visitor { {run::button(attempt, "Enter an ID", "Solve it again under your student ID", || Msg::ShowTask)} }

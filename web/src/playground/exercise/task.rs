@@ -2,12 +2,10 @@
 
 use yew::prelude::*;
 
-use super::attempt::Attempt;
-use super::msg::Msg;
-use super::storage;
+use super::attempt::{Attempt, Msg, solution_key};
 use crate::model::exercise::Exercise;
 use crate::model::solution_link::student_id;
-use crate::platform::browser::value_of;
+use crate::platform::browser::{kept, value_of};
 
 pub(super) fn page(Attempt { exercise, .. }: &Attempt) -> Html {
     html! {
@@ -56,7 +54,7 @@ pub(super) fn form(Attempt { exercise, typed, student, dispatch, .. }: &Attempt)
             <button class="button quiet" type="button" onclick={dispatch.reform(|_| Msg::Start(false))}>
                 {if continues("") { "Continue practising" } else { "Practise without an ID" }}
             </button>
-            if let Some(link) = storage::solution(&exercise.id, &id) {
+            if let Some(link) = kept(&solution_key(&exercise.id, &id)) {
                 <p>{"You have solved this exercise. "}<a href={format!("#{link}")}>{"Open your solution"}</a></p>
             } else {
                 <p>{"A solution counts only for this ID. A practice run cannot be handed in."}</p>

@@ -8,17 +8,14 @@ use quorate_core::time::Time;
 use yew::prelude::*;
 
 use super::draw::{canvas_content, lane_count};
-use super::labels::Notes;
 use super::lanes::Lanes;
-use super::positions::{LaneMap, way};
+use super::positions::LaneMap;
 use super::scale::Scale;
 use crate::model::exercise::Evidence;
 use crate::model::trace::{MessageId, Trace, endpoint_name};
 use crate::model::{Model, Selection};
 use crate::render::draw_list::{Align, DrawList, Point, Shape, Style, Token};
 use crate::render::svg;
-use crate::views::cluster::message_name;
-use crate::views::common::message_style::Look;
 
 const BADGE_RADIUS: f64 = 9.5;
 /// The space after the lanes for the last response, in pixels.
@@ -31,11 +28,7 @@ pub(crate) fn figure(model: &Model, evidence: &Evidence) -> Html {
     model.trace = condense(&model, evidence);
     let images = [(820.0, 320.0), (90.0 + 44.0 * lane_count(&model).max(6) as f64, 460.0)]
         .map(|size| svg::inline(&draw(&model, evidence, size), size));
-    html! {
-        <div class="counterexample" role="img" aria-label="Space-time diagram of the events in the following list">
-            {Html::from_html_unchecked(images.concat().into())}
-        </div>
-    }
+    Html::from_html_unchecked(images.concat().into())
 }
 
 /// Keeps votes and the messages about a key. Of the retries between two moments, only the last remains.
@@ -94,20 +87,5 @@ fn draw(model: &Model, evidence: &Evidence, (width, height): (f64, f64)) -> Draw
         list.text(Point::new(at.x, at.y + 4.0), (index + 1).to_string(), 11.5, 700, Align::Middle, Token::OnNode);
         taken.push(at);
     }
-    list.marks.extend(message_labels(model, &lanes, &list).marks);
     list
-}
-
-/// Names the requests between nodes, where the text already drawn leaves space.
-fn message_labels(model: &Model, lanes: &Lanes, drawn: &DrawList) -> DrawList {
-    let (mut notes, map, mut last) = (Notes::avoiding(drawn), LaneMap::new(model), None);
-    for arrow in model.trace.arrows().filter(|it| matches!(it.id, MessageId::Sending(_)) && !Look::of(it.kind).hollow) {
-        // A broadcast gets one label.
-        let Some(way) = way(lanes, &map, arrow).filter(|way| last.replace(way.tail) != Some(way.tail)) else {
-            continue;
-        };
-        let at = Point::new(way.tail.x + 5.0, way.tail.y - 7.0);
-        notes.write(at, message_name(arrow.kind), 500, Align::Start, Look::of(arrow.kind).line);
-    }
-    notes.list
 }

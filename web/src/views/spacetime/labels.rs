@@ -22,15 +22,6 @@ pub(super) struct Notes {
 }
 
 impl Notes {
-    /// Starts with the space of a list's text taken.
-    pub(super) fn avoiding(drawn: &DrawList) -> Self {
-        let taken = drawn.marks.iter().filter_map(|mark| match &mark.shape {
-            Shape::Text { at, text, align, .. } => Some(area(*at, text, *align)),
-            _ => None,
-        });
-        Self { taken: taken.collect(), ..Self::default() }
-    }
-
     /// Draws a ring round a mark unless it would cross another ring. Returns whether it was drawn.
     pub(super) fn ring(&mut self, at: Point, style: Style) -> bool {
         let is_free = self.rings.iter().all(|other| other.distance(at) >= 2.0 * RING);
@@ -44,17 +35,13 @@ impl Notes {
     /// Adds a label unless it would overlap another.
     pub(super) fn write(&mut self, at: Point, text: impl Into<String>, weight: u16, align: Align, token: Token) {
         let text = text.into();
-        let area = area(at, &text, align);
+        let width = text.chars().count() as f64 * LETTER;
+        let area = Area::new(align.left(at.x, width), at.y, width + LETTER, LINE);
         if !self.taken.iter().any(|other| other.overlaps(area)) {
             self.taken.push(area);
             self.list.text(at, text, 11.5, weight, align, token);
         }
     }
-}
-
-fn area(at: Point, text: &str, align: Align) -> Area {
-    let width = text.chars().count() as f64 * LETTER;
-    Area::new(align.left(at.x, width), at.y, width + LETTER, LINE)
 }
 
 #[cfg(test)]

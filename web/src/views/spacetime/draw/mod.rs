@@ -17,10 +17,11 @@ use super::scale::Scale;
 use super::scene::{DIMMED, GLYPH, Scene};
 use super::{bands, clock_skew, density, events, evicted, folded_gossip, positions};
 use crate::model::freshness::Sight;
-use crate::model::trace::{Arrow, DowntimeKind, End};
+use crate::model::trace::{Arrow, DowntimeKind, End, MessageId};
 use crate::model::{Model, NodeStatus, Selection};
 use crate::render::draw_list::{Align, DrawList, Point, Shape, Style, Token};
 use crate::text::format;
+use crate::views::cluster::message_name;
 use crate::views::common::canvas::CanvasContent;
 use crate::views::common::message_style::Look;
 use crate::views::common::node_badge;
@@ -272,6 +273,11 @@ fn arrow_line(list: &mut DrawList, scene: &Scene<'_>, arrow: &Arrow, in_story: b
     list.line(way.tail, way.head, Style::stroke(look.line, width).opacity(opacity));
     if lanes.is_lettered() && way.leaves_here {
         list.push(Shape::Disc(way.tail, 2.2), Style::fill(look.line).opacity(opacity));
+    }
+    let is_peer_request = matches!(arrow.id, MessageId::Sending(_)) && !look.hollow;
+    if is_peer_request && in_story && way.leaves_here && lanes.is_by_order() && lanes.is_lettered() {
+        let at = Point::new(way.tail.x + 5.0, way.tail.y - 7.0);
+        scene.note(at, message_name(arrow.kind), 500, Align::Start, look.line);
     }
     let size = GLYPH.min(lanes.pitch() * 0.7).max(4.0);
     match arrow.end {
