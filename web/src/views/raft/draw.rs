@@ -8,7 +8,7 @@ use quorate_core::view::CampaignView;
 use super::group::{Group, entry_label};
 use super::layout::{LINE, Layout};
 use super::tally::Tally;
-use super::{countdown, layers, logs, members, messages, request, sides, tally};
+use super::{layers, logs, members, messages, request, sides, tally};
 use crate::model::{Model, Selection, raft_log};
 use crate::render::draw_list::{Align, Point, Token};
 use crate::render::text_box::{fit, text_width};
@@ -42,11 +42,7 @@ pub(super) fn draw(model: &Model, size: Size, now: Time) -> Sheet {
         layout = Layout::new(size, font, group.members.len(), header_lines, strip);
     }
     draw_header(&mut cluster.sheet, &group, &layout, has_summary);
-    if model.focus.shows(&layers::COUNTDOWN) {
-        countdown::draw(&mut cluster.sheet, &group, &layout, now);
-    } else {
-        logs::draw(&mut cluster.sheet, &group, &layout);
-    }
+    logs::draw(&mut cluster.sheet, &group, &layout, now);
     tally::draw(&mut cluster.sheet, &group, &tallies, layout.tallies, font);
     cluster.finish()
 }

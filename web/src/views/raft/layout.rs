@@ -79,12 +79,6 @@ impl Layout {
             tallies: Area { top: top + header + logs + font * 0.5, height: tallies, ..panel },
         }
     }
-
-    /// Yields the vertical centre of each row that fits.
-    pub(super) fn rows(&self) -> impl Iterator<Item = f64> {
-        let middles = (0_u32..).map(|row| self.logs.top + self.font * LINE + (f64::from(row) + 0.5) * self.row);
-        middles.take_while(|middle| middle + self.row / 2.0 <= self.logs.bottom() + 1.0)
-    }
 }
 
 impl Circle {

@@ -1,8 +1,9 @@
-//! Draws the logs: a row for each member and a column for each of the latest entries.
+//! Draws a row for each member: its log, with a column for each of the latest entries, or its election timer.
 
 use std::ops::RangeInclusive;
 
 use quorate_core::limits::STRONG_SHOWN_MAX;
+use quorate_core::time::Time;
 use quorate_core::view::{ContentView, EntryView, RaftRole};
 
 use super::group::{Group, Member, entry_label};
@@ -66,25 +67,27 @@ pub(super) fn unfolded(group: &Group<'_>) -> RangeInclusive<u64> {
     indices.filter(|index| Some(*index) >= oldest).min().unwrap_or(last + 1)..=last
 }
 
-/// Draws the logs.
-pub(super) fn draw(sheet: &mut Sheet, group: &Group<'_>, layout: &Layout) {
-    let (font, area) = (layout.font, layout.logs);
+/// Draws the rows.
+pub(super) fn draw(sheet: &mut Sheet, group: &Group<'_>, layout: &Layout, now: Time) {
+    let (font, area, shows_timers) = (layout.font, layout.logs, group.model.focus.shows(&layers::COUNTDOWN));
     let radius = font * 0.98;
     let half = (layout.row - (layout.row - font * 2.25).min(font * 0.45)) / 2.0;
     let roles = if layout.circle.is_some() { 0.0 } else { (area.width * 0.22).clamp(font * 6.0, font * 12.0) };
     let columns = Columns::new(group, layout, area.left + 2.0 * radius + font * 0.5 + roles);
     let heading = area.top + font * LINE / 2.0;
     let title = match *columns.indices.end() {
+        _ if shows_timers => "Election timers",
         _ if !columns.indices.is_empty() => "Logs",
         ..=STRONG_SHOWN_MAX => "Logs: no writes yet",
         _ => "Logs: no recent writes",
     };
     sheet.list.label(Point::new(area.left, heading), title, font, 600, Align::Start, Token::Ink2);
-    for index in columns.indices.clone() {
+    for index in columns.indices.clone().filter(|_| !shows_timers) {
         let at = Point::new(columns.left_of(index) + (columns.pitch - font * 0.3) / 2.0, heading);
         sheet.list.label(at, fit(&index.to_string(), font, 400, columns.pitch), font, 400, Align::Middle, Token::Ink3);
     }
-    for (middle, member) in layout.rows().zip(&group.members) {
+    let middles = (0_u32..).map(|row| area.top + font * LINE + (f64::from(row) + 0.5) * layout.row);
+    for (middle, member) in middles.take_while(|y| y + layout.row / 2.0 <= area.bottom() + 1.0).zip(&group.members) {
         let at = Point::new(area.left + radius, middle);
         node_badge::draw(&mut sheet.list, group.model, member.node, at, radius);
         sheet.spots.push(Spot::disc(at, radius, members::describe(member), Selection::Node(member.node.clone())));
@@ -100,8 +103,24 @@ pub(super) fn draw(sheet: &mut Sheet, group: &Group<'_>, layout: &Layout) {
                 sheet.list.label(at, fit(&text, font, weight, roles), font, weight, Align::Start, Token::Ink2);
             }
         }
-        draw_row(sheet, group, member, &columns, Area { top: middle - half, height: 2.0 * half, ..area }, font);
+        let row = Area::new(columns.stub, middle - half, area.right() - columns.stub, 2.0 * half);
+        if shows_timers {
+            draw_timer(&mut sheet.list, group, member, row, font, now);
+        } else {
+            draw_row(sheet, group, member, &columns, row, font);
+        }
     }
+}
+
+/// All bars share one scale, so that the shortest expires first.
+fn draw_timer(list: &mut DrawList, group: &Group<'_>, member: &Member<'_>, row: Area, font: f64, now: Time) {
+    let lengths = group.activity.timers.iter().map(|timer| timer.due_at.since(timer.reset_at).as_secs_f64());
+    let left = member.timer.map(|timer| timer.due_at.since(now));
+    let width = (row.width - 5.5 * font) * left.unwrap_or_default().as_secs_f64() / lengths.fold(1.0, f64::max).ceil();
+    let bar = Area::new(row.left, row.center().y - 0.5 * font, width, font);
+    list.push(bar.rounded(width.min(font) / 4.0), Style::fill(node_badge::colour(group.model, member.node)));
+    let text = left.map_or_else(|| member.role.into(), |left| format!("{} ms", left.as_millis()));
+    list.label(bar.at(bar.right() + 0.4 * font, 0.5), text, font, 400, Align::Start, Token::Ink2);
 }
 
 fn draw_row(sheet: &mut Sheet, group: &Group<'_>, member: &Member<'_>, columns: &Columns, row: Area, font: f64) {
@@ -113,8 +132,8 @@ fn draw_row(sheet: &mut Sheet, group: &Group<'_>, member: &Member<'_>, columns: 
     let Some(state) = member.state else { return remark(&mut sheet.list, columns.stub, "log not known", Token::Ink3) };
     let shows_own_commit = group.model.focus.shows(&layers::COMMIT_INDEX);
     let selects = || Selection::Node(member.node.clone());
-    let (log, stub) = (cell(columns.stub, row.right() - columns.stub), cell(columns.stub, font * 1.2));
-    sheet.list.push(log.rounded(font * 0.4), Style::stroke(Token::Fainter, 1.0));
+    let stub = cell(row.left, font * 1.2);
+    sheet.list.push(row.rounded(font * 0.4), Style::stroke(Token::Fainter, 1.0));
     sheet.list.push(stub.rounded(font * 0.3), Style::fill(Token::Fainter));
     sheet.list.label(stub.center(), "…", font, 400, Align::Middle, Token::OnSegment);
     let says = format!("{}: the entries before {} are not shown", member.node, columns.indices.start());

@@ -2,7 +2,6 @@
 
 pub mod comparison;
 pub(crate) mod comparison_pane;
-mod countdown;
 mod draw;
 mod facts;
 mod group;
