@@ -7,8 +7,6 @@ use crate::render::draw_list::{Align, DrawList, Mark, Point, Shape, Style, Token
 
 /// The font stack, which falls back to the viewer's system font.
 const FONT: &str = "Inter, system-ui, sans-serif";
-/// The space that cropping leaves, in pixels.
-const MARGIN: f64 = 8.0;
 
 /// Returns the SVG document for an image of this size.
 #[must_use]
@@ -20,27 +18,11 @@ pub fn write<'a>(list: &DrawList, (width, height): (f64, f64), colour: impl Fn(T
     )
 }
 
-/// Returns an element for the page, which takes its colours from the theme. Empty space above and below is cropped.
+/// Returns an element for the page, which takes its colours from the theme.
 pub(crate) fn inline(list: &DrawList, (width, height): (f64, f64)) -> String {
     let colour = |token: Token| format!("var({})", token.property());
     let elements: String = list.marks.iter().map(|mark| element(mark, &colour)).collect();
-    let edges = || list.marks.iter().flat_map(vertical_extent);
-    let top = (edges().fold(height, f64::min) - MARGIN).max(0.0);
-    let bottom = (edges().fold(top, f64::max) + MARGIN).min(height);
-    format!(r#"<svg viewBox="0 {top:.0} {width} {:.0}" aria-hidden="true">{elements}</svg>"#, bottom - top)
-}
-
-fn vertical_extent(Mark { shape, style }: &Mark) -> Vec<f64> {
-    let around = |at: &Point, by: f64| vec![at.y - by - style.width / 2.0, at.y + by + style.width / 2.0];
-    match shape {
-        Shape::Line(from, to) | Shape::Rect(from, to) | Shape::Rounded(from, to, _) => vec![from.y, to.y],
-        Shape::Path(points) => points.iter().map(|at| at.y).collect(),
-        Shape::Arc { center, radius, .. } | Shape::Disc(center, radius) => around(center, *radius),
-        Shape::Text { at, size, .. } => vec![at.y - size, at.y + size / 4.0],
-        Shape::Hatched(..) | Shape::Cross(..) | Shape::Glyph(..) => {
-            compound::parts(shape, *style).iter().flat_map(vertical_extent).collect()
-        }
-    }
+    format!(r#"<svg viewBox="0 0 {width} {height}" aria-hidden="true">{elements}</svg>"#)
 }
 
 fn element(Mark { shape, style }: &Mark, colour: &dyn Fn(Token) -> String) -> String {

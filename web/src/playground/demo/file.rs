@@ -155,12 +155,7 @@ impl Demo {
     pub fn scene(&self, index: usize, chosen: &Positions) -> Result<Scene, String> {
         let index = index.min(self.steps.len() - 1);
         let positions = self.positions(index, chosen);
-        let values = self.values(&positions);
-        let filled = |json: &Value| {
-            let mut json = json.clone();
-            substitute(&mut json, &values);
-            json
-        };
+        let filled = |json: &Value| self.filled(json, &positions);
         let setting = self.setting.as_ref().map_or_else(|| Ok(Setting::default()), |json| setting(&filled(json)));
         let setting = Setting { unsparing: true, trace: true, ..setting.map_err(|cause| format!("setting: {cause}"))? };
         let (mut steps, mut script) = (Vec::new(), Script { setting, steps: Vec::new() });
@@ -219,13 +214,15 @@ impl Demo {
     }
 
     fn default_step(&self, index: usize) -> Result<Step, String> {
-        let mut json = self.steps[index].clone();
-        substitute(&mut json, &self.values(&self.positions(index, &Positions::new())));
+        let json = self.filled(&self.steps[index], &self.positions(index, &Positions::new()));
         self.parse_step(&json, index + 1).map_err(|cause| format!("step {}: {cause}", index + 1))
     }
 
-    fn values(&self, positions: &Positions) -> BTreeMap<&str, Value> {
-        self.controls.iter().map(|(name, control)| (&**name, control.options[positions[name]].value())).collect()
+    fn filled(&self, json: &Value, positions: &Positions) -> Value {
+        let values = self.controls.iter().map(|(name, control)| (&**name, control.options[positions[name]].value()));
+        let mut json = json.clone();
+        substitute(&mut json, &values.collect());
+        json
     }
 
     pub(super) fn positions(&self, index: usize, chosen: &Positions) -> Positions {
