@@ -9,6 +9,8 @@ import { shared } from "./pages.mjs";
 const PROJECTOR = { viewport: { width: 1280, height: 720 } };
 const LAPTOP = { viewport: { width: 1366, height: 650 } };
 const PHONE = { viewport: { width: 390, height: 664 }, hasTouch: true, isMobile: true };
+/** The views whose label in the sandbox does not start with their name. */
+const LABELS = { versions: "Vector clocks", causality: "Happens-before", linearization: "Linearizability" };
 const IDS = (await readdir(new URL("../demos", import.meta.url))).map((name) => name.replace(".json", ""));
 
 const read = (/** @type {string} */ path) => readFile(new URL(path, import.meta.url), "utf8");
@@ -87,7 +89,7 @@ describe("every step is true, and fits each screen", () => {
         await assertAccessible(page);
         await page.getByRole("link", { name: "Keep going with this cluster" }).tap();
         await page.locator('.app[data-state="ready"]').waitFor();
-        await page.locator(`.stage[data-view^="${steps.at(-1).view.replace("versions", "vector")}" i]`).waitFor();
+        await page.locator(`.stage[data-view^="${LABELS[steps.at(-1).view] ?? steps.at(-1).view}" i]`).waitFor();
       }),
     );
   });
