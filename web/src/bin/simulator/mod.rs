@@ -1,5 +1,5 @@
 //! A simulator in a Web Worker. It runs the simulation off the main thread, so that the UI never blocks on it. Commands
-//! and updates are exchanged as transferred byte buffers. All logic is in `model`.
+//! and updates are exchanged as transferred byte buffers. All logic is in the `Simulator` that each binary names.
 
 #[path = "../../../../wasm/src/allocator.rs"]
 mod allocator;
@@ -9,11 +9,10 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use js_sys::{Array, Uint8Array};
-use quorate_core::sim::player::Player;
-use serde::Serialize;
-use serde::de::DeserializeOwned;
 use wasm_bindgen::prelude::*;
 use web_sys::{DedicatedWorkerGlobalScope, MessageEvent, Performance};
+
+use crate::Simulator;
 
 /// Interval between turns, in milliseconds: one frame at 60 Hz. While seeking, turns run back to back.
 const TURN_INTERVAL_MS: i32 = 16;
@@ -24,19 +23,8 @@ const LARGE_UPDATE_BYTES: usize = 32 * 1_024;
 /// Minimum interval after a large update, in milliseconds.
 const LARGE_UPDATE_INTERVAL_MS: f64 = 50.0;
 
-/// What a Worker runs.
-pub(crate) trait Simulator: 'static {
-    type Request: DeserializeOwned;
-    type Response: Serialize;
-
-    fn player(&self) -> &Player;
-    fn request(&mut self, request: Self::Request);
-    fn turn(&mut self, elapsed: Duration, out_of_time: impl FnMut() -> bool);
-    fn responses(&mut self) -> Vec<Self::Response>;
-}
-
-struct Runtime<S> {
-    simulator: S,
+struct Runtime {
+    simulator: Simulator,
     scope: DedicatedWorkerGlobalScope,
     performance: Performance,
     last_turn_ms: f64,
@@ -46,7 +34,7 @@ struct Runtime<S> {
     wake: Option<Closure<dyn FnMut()>>,
 }
 
-impl<S: Simulator> Runtime<S> {
+impl Runtime {
     /// Advances the simulation, sends an update to the UI, and schedules the next turn if one is needed.
     fn turn(&mut self) {
         let began_ms = self.performance.now();
@@ -65,10 +53,10 @@ impl<S: Simulator> Runtime<S> {
     }
 
     fn publish(&mut self) {
-        self.simulator.responses().iter().for_each(|response| self.post(response));
+        self.simulator.response().iter().for_each(|response| self.post(response));
     }
 
-    fn post(&mut self, response: &S::Response) {
+    fn post(&mut self, response: &impl serde::Serialize) {
         let bytes = postcard::to_allocvec(response).expect("messages are serializable");
         let pause_ms = match (bytes.len() > LARGE_UPDATE_BYTES, self.simulator.player().is_fast_forwarding()) {
             (true, _) => LARGE_UPDATE_INTERVAL_MS,
@@ -100,7 +88,7 @@ impl<S: Simulator> Runtime<S> {
     }
 }
 
-fn receive(runtime: &Rc<RefCell<Runtime<impl Simulator>>>, message: &MessageEvent) {
+fn receive(runtime: &Rc<RefCell<Runtime>>, message: &MessageEvent) {
     let bytes = Uint8Array::new(&message.data()).to_vec();
     let mut runtime = runtime.borrow_mut();
     runtime.simulator.request(postcard::from_bytes(&bytes).expect("the UI and the Worker come from the same build"));
@@ -108,7 +96,7 @@ fn receive(runtime: &Rc<RefCell<Runtime<impl Simulator>>>, message: &MessageEven
     runtime.wake_up();
 }
 
-pub(crate) fn run(simulator: impl Simulator) {
+pub(crate) fn run(simulator: Simulator) {
     let scope: DedicatedWorkerGlobalScope = js_sys::global().unchecked_into();
     let performance = scope.performance().expect("a worker has a clock");
     let runtime = Rc::new(RefCell::new(Runtime {

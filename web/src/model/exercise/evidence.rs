@@ -35,7 +35,7 @@ pub(super) fn collect(exercise: &Exercise, anomaly: &Anomaly, buggy: &Replay, co
                 moments.push(Moment { at: *at, lane: Endpoint::Node(node.clone()), sentence });
                 clauses.push(clause);
             }
-            let sentence = format!("the logs diverged at index {index}: {}", clauses.join(", but "));
+            let sentence = format!("at index {index}, {}", clauses.join(", but "));
             (sentence, "no two nodes applied different entries at one index".into())
         }
     };

@@ -69,7 +69,7 @@ impl Homework {
     }
 
     /// Returns the messages since the last call.
-    pub fn responses(&mut self) -> Vec<Response> {
+    pub fn response(&mut self) -> Vec<Response> {
         let update = self.pacer.response().filter(|_| self.attempt.is_some());
         // A frame follows the start of its run, and precedes its verdict.
         let place = self.outbox.iter().rposition(|it| matches!(it, Response::Started { .. })).map_or(0, |at| at + 1);

@@ -39,7 +39,7 @@ impl Student {
         self.homework.request(request.into());
         loop {
             self.homework.turn(Duration::from_millis(100), || false);
-            for response in self.homework.responses() {
+            for response in self.homework.response() {
                 match response {
                     Response::Pacer(response) => self.pacing = response.pacing,
                     Response::Judged(judged) => self.judged = judged,
