@@ -5,20 +5,23 @@ use std::collections::BTreeMap;
 use yew::prelude::*;
 
 use super::gradebook::{Entry, Gradebook};
+use crate::text::format::short;
 
 const PAGE_ROWS: usize = 50;
-const CELL_BYTES_MAX: usize = 300;
+const CELL_CHARS_MAX: usize = 300;
 
 /// The entries on display: those with one result or all, and the index of the first.
 pub(super) type Filter = (Option<&'static str>, usize);
 
 pub(super) fn view(book: &Gradebook, (result, first): Filter, filter: &Callback<Filter>, save: &Callback<()>) -> Html {
     let matching: Vec<_> = book.entries.iter().filter(|entry| result.is_none_or(|it| it == entry.grade.0)).collect();
+    // The pages of pending entries disappear as they are graded.
+    let first = first.min(matching.len().saturating_sub(1) / PAGE_ROWS * PAGE_ROWS);
     let (end, is_busy) = (matching.len().min(first + PAGE_ROWS), book.pending().is_some());
     let show = |result, first| filter.reform(move |_: MouseEvent| (result, first));
     let mut totals = BTreeMap::from([(None, book.entries.len())]);
     book.entries.iter().for_each(|entry| *totals.entry(Some(entry.grade.0)).or_default() += 1);
-    let names = || book.table.header.iter().map(|name| shorten(name));
+    let names = || book.table.header.iter().map(|name| short(name, CELL_CHARS_MAX));
     html! {<>
         <div class="grade-bar">
             <h2 id="grade-results" tabindex="-1" aria-live="polite">{if is_busy { "Grading …" } else { "Results" }}</h2>
@@ -41,7 +44,7 @@ pub(super) fn view(book: &Gradebook, (result, first): Filter, filter: &Callback<
             }
         </div>
         <div class="grade-table" role="region" aria-labelledby="grade-results" tabindex="0"><table>
-            <caption>{shorten(&book.table.title)}</caption>
+            <caption>{short(&book.table.title, CELL_CHARS_MAX)}</caption>
             <thead><tr>
                 <th>{"No."}</th><th>{"Result"}</th>{for names().map(|name| html! { <th><bdi>{name}</bdi></th> })}
                 <th>{"ID in link"}</th><th>{"Exercise"}</th><th>{"Reason"}</th><th>{"Solution"}</th>
@@ -57,16 +60,11 @@ fn row(book: &Gradebook, entry: &Entry) -> Html {
     html! {<tr>
         <td>{entry.row + 1}</td>
         <td><b data-result={*result}>{*result}</b></td>
-        {for cells.map(|cell| html! { <td><bdi>{shorten(cell)}</bdi></td> })}
-        <td>{shorten(reason)}{" "}<strong>{entry.notes.join(" ")}</strong></td>
+        {for cells.map(|cell| html! { <td><bdi>{short(cell, CELL_CHARS_MAX)}</bdi></td> })}
+        <td>{short(reason, CELL_CHARS_MAX)}{" "}<strong>{entry.notes.join(" ")}</strong></td>
         <td>
             // Encoded afresh: the student's own URL could lead anywhere.
             if let Some(submission) = &entry.submission { <a href={format!("#{}", submission.link())} target="_blank">{"Replay"}</a> }
         </td>
     </tr>}
-}
-
-fn shorten(text: &str) -> String {
-    let (shown, rest) = text.split_at(text.floor_char_boundary(CELL_BYTES_MAX));
-    format!("{shown}{}", if rest.is_empty() { "" } else { "…" })
 }
