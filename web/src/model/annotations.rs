@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-/// The position of a point that nobody has moved.
+/// The position of a point that has not been moved.
 const MIDDLE: u8 = 50;
 
 /// A part of a drawing by which the viewer edits its annotations.

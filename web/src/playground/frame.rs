@@ -24,6 +24,11 @@ pub(crate) struct Props {
     pub(crate) on_lessons: Callback<MouseEvent>,
 }
 
+/// Returns the stage, the controls, the sentence and the navigation of a page that has only a message.
+pub(crate) fn notice(role: &'static str, text: &str) -> [Html; 4] {
+    [html! { <p class="demo-notice" {role}>{text}</p> }, html! {}, html! {}, html! {}]
+}
+
 /// Renders the frame. Its parent element needs the class `frame`.
 #[component]
 pub(crate) fn Frame(props: &Props) -> Html {

@@ -17,4 +17,3 @@ mod progress;
 pub mod recovery;
 pub mod share;
 pub mod site;
-mod syllabus;

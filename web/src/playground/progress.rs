@@ -1,7 +1,7 @@
 //! The items of the course that have been completed in this browser. Every call reads the storage, which tabs share.
 
 use super::lesson::progress::Progress as SolvedLessons;
-use super::syllabus::{self, Kind};
+use crate::model::syllabus::{self, Kind};
 use crate::platform::browser;
 
 /// Holds the addresses of the completed demos and exercises, separated by spaces. Lessons keep their own record.

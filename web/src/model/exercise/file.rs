@@ -13,24 +13,12 @@ use xxhash_rust::xxh64::xxh64;
 
 use super::checker::Property;
 use crate::model::StageView;
-
-const FILES: [&str; 10] = [
-    include_str!("../../../exercises/early-ack.json"),
-    include_str!("../../../exercises/first-response.json"),
-    include_str!("../../../exercises/newest-wins.json"),
-    include_str!("../../../exercises/lost-hint.json"),
-    include_str!("../../../exercises/no-fsync.json"),
-    include_str!("../../../exercises/empty-replica.json"),
-    include_str!("../../../exercises/stale-leader.json"),
-    include_str!("../../../exercises/hasty-follower.json"),
-    include_str!("../../../exercises/double-vote.json"),
-    include_str!("../../../exercises/figure-8.json"),
-];
+use crate::model::syllabus::EXERCISES;
 
 /// A cluster with a planted bug, and the invariant to violate.
 #[derive(Debug, PartialEq, Eq, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct Exercise {
+pub(crate) struct Exercise {
     pub(crate) id: String,
     pub(crate) title: String,
     pub(crate) level: String,
@@ -57,8 +45,8 @@ pub struct Exercise {
 impl Exercise {
     /// Returns the exercises in the order of the course.
     pub(crate) fn all() -> &'static [Self] {
-        static ALL: LazyLock<[Exercise; FILES.len()]> =
-            LazyLock::new(|| FILES.map(|file| serde_json::from_str(file).expect("the tests parse every exercise")));
+        static ALL: LazyLock<[Exercise; EXERCISES.len()]> =
+            LazyLock::new(|| EXERCISES.map(|(id, file)| serde_json::from_str(file).expect(id)));
         &*ALL
     }
 

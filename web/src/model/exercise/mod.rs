@@ -6,11 +6,12 @@ mod evidence;
 mod file;
 mod homework;
 mod judge;
+pub(crate) mod link;
 mod protocol;
 mod replay;
 #[cfg(test)]
 mod tests;
 
-pub use file::Exercise;
+pub(crate) use file::Exercise;
 pub use homework::Homework;
-pub use protocol::{Evidence, Moment, Request, Response, STEPS_MAX, Submission, Verdict};
+pub use protocol::{Evidence, Moment, Request, Response, Submission, Verdict};

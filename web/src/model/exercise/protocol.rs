@@ -9,10 +9,9 @@ use quorate_core::view::Endpoint;
 use serde::{Deserialize, Serialize};
 
 use crate::model::pacing;
-use crate::model::solution_link::SolutionLink;
 
 /// The most actions in a solution.
-pub const STEPS_MAX: usize = 200;
+pub(super) const STEPS_MAX: usize = 200;
 /// The longest key, value or client name in a solution.
 pub(super) const TEXT_BYTES_MAX: usize = 64;
 /// The most simulated time in a solution.
@@ -73,18 +72,6 @@ pub struct Submission {
     pub(crate) end: Time,
     /// The hash of the run, which no other seed reproduces.
     pub(crate) hash: u64,
-}
-
-impl Submission {
-    pub(crate) fn link(&self) -> SolutionLink {
-        let actions = postcard::to_allocvec(&(&self.steps, self.end, self.hash)).expect("actions are serialisable");
-        SolutionLink { exercise: self.exercise.clone(), student: self.student.clone(), actions }
-    }
-
-    pub(crate) fn from_link(link: &SolutionLink) -> Option<Self> {
-        let (steps, end, hash) = postcard::from_bytes(&link.actions).ok()?;
-        Some(Self { exercise: link.exercise.clone(), student: link.student.clone(), steps, end, hash })
-    }
 }
 
 /// The result of judging a submission.

@@ -29,12 +29,8 @@ impl Replay {
         while player.is_fast_forwarding() {
             player.turn(Duration::ZERO, || false);
         }
-        let mut replay = Self {
-            world: player.world().clone(),
-            begin: player.world().now(),
-            events: Vec::new(),
-            applied: Vec::new(),
-        };
+        let world = player.world().clone();
+        let mut replay = Self { begin: world.now(), world, events: Vec::new(), applied: Vec::new() };
         for step in &submission.steps {
             replay.run_until(step.at);
             if let (&Action::Message { sending, fate }, Some(buggy)) = (&step.action, buggy) {

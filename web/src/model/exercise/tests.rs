@@ -10,8 +10,9 @@ use quorate_core::time::Time;
 use quorate_core::view::Endpoint;
 
 use super::judge::judge;
+use super::protocol::STEPS_MAX;
 use super::replay::Replay;
-use super::{Exercise, Homework, Request, Response, STEPS_MAX, Submission, Verdict};
+use super::{Exercise, Homework, Request, Response, Submission, Verdict};
 use crate::fixture::{key, node};
 use crate::model::fault_tools::Tool;
 use crate::model::{Pacing, faults, pacing};
@@ -158,7 +159,7 @@ fn wiping_all_disks_fails_and_can_be_undone() {
 }
 
 #[test]
-fn time_stands_still_until_the_student_acts_or_waits() {
+fn time_is_paused_until_the_student_acts_or_waits() {
     let mut student = Student::new("stale-leader", 0);
     student.follow("Partition A; alice writes tea via A");
     let now = student.homework.player().world().now();

@@ -14,7 +14,7 @@ const IDLE_MAX: Duration = Duration::from_millis(1_500);
 
 /// A mapping from screen time to simulated time: consecutive segments.
 #[derive(Clone, Debug, PartialEq)]
-pub struct Animation(Vec<Segment>);
+pub(crate) struct Animation(Vec<Segment>);
 
 #[derive(Clone, Copy, Debug, PartialEq)]
 struct Segment {
@@ -26,8 +26,7 @@ struct Segment {
 
 impl Animation {
     /// Paces an interval that the model has already seen.
-    #[must_use]
-    pub fn of(model: &Model, from: Time, to: Time) -> Self {
+    pub(crate) fn of(model: &Model, from: Time, to: Time) -> Self {
         let arrows = model.trace.arrows_between(from, to).filter(|arrow| traffic::is_followed(arrow.kind, model.stage));
         let mut flights: Vec<_> = arrows.filter_map(|arrow| Some((arrow.sent_at, arrow.end.at()?))).collect();
         // Heartbeats are not traced. The latest on each link stands for them all.
@@ -52,14 +51,12 @@ impl Animation {
     }
 
     /// Returns the screen time that it takes.
-    #[must_use]
-    pub fn duration_ms(&self) -> f64 {
+    pub(crate) fn duration_ms(&self) -> f64 {
         self.0.last().map_or(0.0, |last| last.end_ms)
     }
 
     /// Returns the simulated time to show.
-    #[must_use]
-    pub fn at(&self, elapsed_ms: f64) -> Time {
+    pub(crate) fn at(&self, elapsed_ms: f64) -> Time {
         let (mut start_ms, mut end) = (0.0, Time::ZERO);
         for Segment { from, length, end_ms, .. } in self.0.iter().copied() {
             if elapsed_ms < end_ms {
@@ -71,8 +68,7 @@ impl Animation {
     }
 
     /// Returns the idle time that has been skipped so far, if it is worth a label.
-    #[must_use]
-    pub fn skipped(&self, elapsed_ms: f64) -> Option<Duration> {
+    pub(crate) fn skipped(&self, elapsed_ms: f64) -> Option<Duration> {
         let idle = self.0.iter().filter(|segment| !segment.is_busy && segment.end_ms <= elapsed_ms);
         Some(idle.map(|segment| segment.length).sum()).filter(|sum| *sum >= Duration::from_secs(1))
     }

@@ -49,11 +49,8 @@ impl Lookahead {
 
     /// Returns the time up to which playback may go.
     pub(super) fn limit(&self) -> Time {
-        if self.narrator.exercise.is_some() && self.found.is_none() {
-            self.now().min(self.from + NEAR)
-        } else {
-            self.now()
-        }
+        let awaits_student = self.narrator.exercise.is_some() && self.found.is_none();
+        if awaits_student { self.now().min(self.from + NEAR) } else { self.now() }
     }
 
     /// Takes what was found, and starts the next search from there.

@@ -9,6 +9,6 @@ mod protocol;
 mod tests;
 mod undo;
 
-pub use animation::Animation;
+pub(crate) use animation::Animation;
 pub use pacer::Pacer;
 pub use protocol::{Request, Response};

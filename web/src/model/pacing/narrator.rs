@@ -38,7 +38,7 @@ pub(super) enum Notable {
 /// A kind of consequence.
 #[derive(Clone, PartialEq)]
 enum Topic {
-    /// One that each request can have anew.
+    /// One that can recur with each request.
     Request(Discriminant<EventKind>, Option<MessageKind>),
     Cluster(Discriminant<EventKind>, Option<MessageKind>),
     Member(ChangeKind),

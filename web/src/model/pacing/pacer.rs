@@ -133,12 +133,12 @@ impl Pacer {
         })
     }
 
-    /// Paces an exercise: time stands still after the immediate consequences of an action, so nothing needs timing.
+    /// Paces an exercise: time pauses after the immediate consequences of an action, so nothing needs timing.
     pub(crate) fn take_turns(&mut self, view: StageView, traffic: Vec<Traffic>) {
         (self.view, self.exercise) = (view, Some(traffic));
     }
 
-    /// Returns true if time stands still until the next request.
+    /// Returns true if time is paused until the next request.
     pub(crate) fn is_still(&self) -> bool {
         let has_arrived = self.lookahead.as_ref().is_some_and(|ahead| self.player.world().now() >= ahead.limit());
         !self.player.playback().playing || self.pacing.is_resting && has_arrived
@@ -163,13 +163,8 @@ impl Pacer {
     /// Pauses just after the next message is sent, delivered or lost.
     pub(crate) fn step(&mut self) {
         let (now, mut preview, mut found) = (self.player.world().now(), self.player.preview(), Vec::new());
-        let is_followed = |event: &Event| {
-            event.at > now
-                && event
-                    .kind
-                    .message()
-                    .is_some_and(|kind| kind != MessageKind::Seat && traffic::is_followed(kind, self.view))
-        };
+        let is_shown = |kind| kind != MessageKind::Seat && traffic::is_followed(kind, self.view);
+        let is_followed = |event: &Event| event.at > now && event.kind.message().is_some_and(is_shown);
         let mut end = now + NEAR;
         while preview.player().world().now() < end {
             found.extend(preview.advance(end).into_iter().filter(is_followed));
@@ -177,10 +172,8 @@ impl Pacer {
         }
         self.command(Command::Pause);
         self.complete(Command::Seek(end));
-        let sentences: Vec<_> = found[found.len().saturating_sub(3)..]
-            .iter()
-            .map(|event| format::sentence(&describe::event(event)) + ".")
-            .collect();
+        let latest = &found[found.len().saturating_sub(3)..];
+        let sentences: Vec<_> = latest.iter().map(|event| format::sentence(&describe::event(event)) + ".").collect();
         self.pacing.sentence = Some(if found.is_empty() {
             "No new message was sent. Press Wait to reach a timeout.".into()
         } else {

@@ -1,23 +1,10 @@
 //! The built-in demos.
 
 use super::file::Demo;
+use crate::model::syllabus::DEMOS;
 
 /// The id and the file of each built-in demo, in the order of a course.
-pub const FILES: [(&str, &str); 13] = [
-    ("consistent-hashing", include_str!("../../../demos/consistent-hashing.json")),
-    ("quorums", include_str!("../../../demos/quorums.json")),
-    ("happens-before", include_str!("../../../demos/happens-before.json")),
-    ("vector-clocks", include_str!("../../../demos/vector-clocks.json")),
-    ("crdts", include_str!("../../../demos/crdts.json")),
-    ("gossip", include_str!("../../../demos/gossip.json")),
-    ("hinted-handoff", include_str!("../../../demos/hinted-handoff.json")),
-    ("merkle-trees", include_str!("../../../demos/merkle-trees.json")),
-    ("linearizability", include_str!("../../../demos/linearizability.json")),
-    ("cap", include_str!("../../../demos/cap.json")),
-    ("raft-elections", include_str!("../../../demos/raft-elections.json")),
-    ("raft-replication", include_str!("../../../demos/raft-replication.json")),
-    ("raft-safety", include_str!("../../../demos/raft-safety.json")),
-];
+pub const FILES: [(&str, &str); DEMOS.len()] = DEMOS;
 
 /// Returns the file of a built-in demo.
 #[must_use]

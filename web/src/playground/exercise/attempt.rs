@@ -8,14 +8,14 @@ use quorate_core::time::Time;
 use yew::Callback;
 
 use crate::components::shortcuts::Shortcut;
+use crate::model::exercise::link::{LinkError, student_id};
 use crate::model::exercise::{Exercise, Request, Response, Submission, Verdict};
-use crate::model::solution_link::{LinkError, SolutionLink, student_id};
+use crate::model::syllabus::Kind;
 use crate::model::{Model, Selection, Snapshot, pacing};
 use crate::platform::browser::{self, now_ms, show_address};
 use crate::platform::worker::{self, Link};
 use crate::playground::demo::session::{REFRESH_MS, turn_to};
 use crate::playground::progress;
-use crate::playground::syllabus::Kind;
 use crate::views::common::msg::ViewMsg;
 
 const STUDENT_KEY: &str = "quorate.student";
@@ -91,11 +91,11 @@ impl Attempt {
             worker: Link::open(worker::HOMEWORK, move |response| receive.emit(response)).ok(),
             refresh: None,
         };
-        match SolutionLink::read(fragment).and_then(|link| Submission::from_link(&link).ok_or(LinkError::Broken)) {
+        match Submission::from_link(fragment) {
             _ if attempt.worker.is_none() => attempt.screen = Screen::Failed(WORKER_FAILED.into()),
             Ok(submission) => {
                 let saved = browser::kept(&solution_key(&exercise.id, &submission.student));
-                attempt.is_visitor = saved != Some(submission.link().to_string());
+                attempt.is_visitor = saved != Some(submission.link());
                 (attempt.student, attempt.screen) = (Some(submission.student.clone()), Screen::Starting);
                 attempt.send(Request::Replay(submission));
             }
@@ -172,7 +172,7 @@ impl Attempt {
         match response {
             Response::Started { begin } => self.span.0 = begin,
             Response::Pacer(response) => self.absorb(*response),
-            Response::Judged(Some(judged)) => self.conclude(&judged.0.link(), judged.1),
+            Response::Judged(Some(judged)) => self.conclude(&judged.0, judged.1),
             Response::Judged(None) => self.verdict = None,
             Response::Ready | Response::Graded(_) => {}
         }
@@ -197,12 +197,12 @@ impl Attempt {
         }
     }
 
-    fn conclude(&mut self, link: &SolutionLink, verdict: Verdict) {
+    fn conclude(&mut self, submission: &Submission, verdict: Verdict) {
         if matches!(verdict, Verdict::Passed(_)) && !self.is_visitor {
-            progress::complete(Kind::Exercise, &link.exercise);
-            if !link.student.is_empty() {
-                browser::keep(&solution_key(&link.exercise, &link.student), &link.to_string());
-                show_address(&link.to_string());
+            progress::complete(Kind::Exercise, &submission.exercise);
+            if !submission.student.is_empty() {
+                browser::keep(&solution_key(&submission.exercise, &submission.student), &submission.link());
+                show_address(&submission.link());
             }
         }
         (self.verdict, self.is_copied, self.span.1) = (Some(verdict), false, self.snapshot.model.borrow().playback.now);

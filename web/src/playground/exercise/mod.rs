@@ -10,11 +10,11 @@ use gloo::utils::document;
 use yew::prelude::*;
 
 use self::attempt::{Attempt, Msg, Screen};
-use super::frame::Frame;
+use super::frame::{Frame, notice};
 use crate::components::key_listener::on_shortcut_if;
 use crate::components::shortcuts::Shortcut;
+use crate::model::exercise::link::parameter;
 use crate::model::exercise::{Exercise, Verdict};
-use crate::model::solution_link::parameter;
 use crate::platform::browser::{address, focus_on, is_present, on_mouse_press, toggle_theme};
 
 const SCREEN: &str = ".exercise .frame-stage > [tabindex]";
@@ -77,9 +77,6 @@ impl Component for ExercisePage {
 
 /// Returns the name of the state, and the stage, the controls, the sentence and the navigation.
 fn screen(attempt: Option<&Attempt>, theme: u32) -> (&'static str, [Html; 4]) {
-    let notice = |role: &'static str, text: &str| {
-        [html! { <p class="demo-notice" {role}>{text}</p> }, html! {}, html! {}, html! {}]
-    };
     let Some(attempt) = attempt else { return ("failed", notice("alert", &Verdict::UnknownExercise.reason())) };
     match (&attempt.screen, &attempt.verdict) {
         (Screen::Failed(reason), _) => ("failed", notice("alert", reason)),

@@ -8,8 +8,8 @@ use crate::components::shortcuts::Shortcut;
 use crate::components::story;
 use crate::model::Selection;
 use crate::model::exercise::Verdict;
+use crate::model::syllabus::Kind;
 use crate::playground::demo::session;
-use crate::playground::syllabus::Kind;
 
 pub(super) fn header(attempt: &Attempt) -> Html {
     html! {<>

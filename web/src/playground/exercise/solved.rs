@@ -5,8 +5,8 @@ use yew::prelude::*;
 use super::attempt::{Attempt, Msg};
 use super::run;
 use crate::model::exercise::Evidence;
+use crate::model::syllabus::{self, Kind};
 use crate::platform::browser::{address, copy, page_address};
-use crate::playground::syllabus::{self, Kind};
 use crate::views::spacetime::counterexample::figure;
 
 pub(super) fn screen(attempt @ Attempt { exercise, snapshot, .. }: &Attempt, evidence: &Evidence) -> [Html; 4] {

@@ -4,7 +4,7 @@ use yew::prelude::*;
 
 use super::attempt::{Attempt, Msg, solution_key};
 use crate::model::exercise::Exercise;
-use crate::model::solution_link::student_id;
+use crate::model::exercise::link::student_id;
 use crate::platform::browser::{kept, value_of};
 
 pub(super) fn page(Attempt { exercise, .. }: &Attempt) -> Html {

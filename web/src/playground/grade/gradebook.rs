@@ -3,8 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::table::Table;
+use crate::model::exercise::link::{LinkError, parameter, student_id};
 use crate::model::exercise::{Submission, Verdict};
-use crate::model::solution_link::{LinkError, SolutionLink, parameter, student_id};
 
 const PENDING: &str = "pending";
 
@@ -23,7 +23,7 @@ pub(super) struct Entry {
 impl Entry {
     fn new(row: usize, url: &str) -> Self {
         let fragment = url.split_once('#').unwrap_or_default().1;
-        let read = SolutionLink::read(fragment).and_then(|link| Submission::from_link(&link).ok_or(LinkError::Broken));
+        let read = Submission::from_link(fragment);
         let grade = match &read {
             _ if url.is_empty() => ("missing", "This row has no link to the solution of an exercise.".into()),
             Ok(it) if it.student.is_empty() => ("foreign", "A practice run. Solve it under a student ID.".into()),

@@ -10,8 +10,8 @@ use super::gradebook::Gradebook;
 use super::results::{self, Filter};
 use super::table::{self, Table};
 use crate::components::icon;
+use crate::model::exercise::link::BUILD;
 use crate::model::exercise::{Request, Response};
-use crate::model::solution_link::BUILD;
 use crate::platform::browser::{focus_on, save};
 use crate::platform::worker::{HOMEWORK, Link};
 

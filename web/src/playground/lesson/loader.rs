@@ -3,30 +3,14 @@
 
 use quorate_core::sim::lesson::Lesson;
 
-/// The files of the built-in lessons, in the order of the list.
-const FILES: [(&str, &str); 14] = [
-    ("a-fair-ring", include_str!("../../../lessons/a-fair-ring.json")),
-    ("old-news", include_str!("../../../lessons/old-news.json")),
-    ("any-two-may-die", include_str!("../../../lessons/any-two-may-die.json")),
-    ("lose-a-write", include_str!("../../../lessons/lose-a-write.json")),
-    ("merge-the-carts", include_str!("../../../lessons/merge-the-carts.json")),
-    ("the-item-that-came-back", include_str!("../../../lessons/the-item-that-came-back.json")),
-    ("the-clock-decides", include_str!("../../../lessons/the-clock-decides.json")),
-    ("framed", include_str!("../../../lessons/framed.json")),
-    ("a-note-at-the-neighbours", include_str!("../../../lessons/a-note-at-the-neighbours.json")),
-    ("one-in-five-hundred", include_str!("../../../lessons/one-in-five-hundred.json")),
-    ("two-hold-one-lock", include_str!("../../../lessons/two-hold-one-lock.json")),
-    ("nothing-is-decided", include_str!("../../../lessons/nothing-is-decided.json")),
-    ("who-may-lead", include_str!("../../../lessons/who-may-lead.json")),
-    ("the-leader-who-was-not-told", include_str!("../../../lessons/the-leader-who-was-not-told.json")),
-];
+use crate::model::syllabus::LESSONS;
 
 /// Returns a built-in lesson.
 ///
 /// # Errors
 /// Fails if no lesson has this id.
 pub fn find(id: &str) -> Result<Lesson, String> {
-    match FILES.iter().find(|(name, _)| *name == id) {
+    match LESSONS.iter().find(|(name, _)| *name == id) {
         Some((_, text)) => read(text),
         None => Err(format!(
             "No lesson here is called “{id}”. Choose one from the list with L. If your teacher gave it to you as a \
@@ -60,10 +44,10 @@ mod tests {
     use super::*;
     use crate::model::StageView;
     use crate::model::focus::Focus;
+    use crate::model::syllabus::{self, Kind};
     use crate::playground::demo;
     use crate::playground::lesson::catalog;
     use crate::playground::lesson::handout::Handout;
-    use crate::playground::syllabus::{self, Kind};
     use crate::views;
 
     #[test]
@@ -73,9 +57,9 @@ mod tests {
             .read_dir()
             .expect("the lessons directory exists")
             .filter_map(|file| file.ok()?.file_name().into_string().ok()?.strip_suffix(".json").map(ToOwned::to_owned));
-        assert_eq!(files.collect::<BTreeSet<_>>(), FILES.iter().map(|(id, _)| (*id).to_owned()).collect());
+        assert_eq!(files.collect::<BTreeSet<_>>(), LESSONS.iter().map(|(id, _)| (*id).to_owned()).collect());
         let listed: Vec<_> = catalog::all().map(|entry| (entry.id, entry.title, entry.task, entry.minutes)).collect();
-        let lessons = FILES.map(|(id, _)| find(id).unwrap_or_else(|reason| panic!("{id}: {reason}")));
+        let lessons = LESSONS.map(|(id, _)| find(id).unwrap_or_else(|reason| panic!("{id}: {reason}")));
         let loaded = lessons.iter().map(|lesson| (&*lesson.id, &*lesson.title, &*lesson.task, lesson.minutes));
         assert_eq!(listed, loaded.collect::<Vec<_>>());
     }
@@ -94,7 +78,7 @@ mod tests {
 
     #[test]
     fn each_lesson_names_its_view_its_traffic_and_only_layers_that_exist() {
-        for (id, _) in FILES {
+        for (id, _) in LESSONS {
             let lesson = find(id).expect(id);
             assert!(lesson.view.is_some() && lesson.traffic.is_some(), "{id}");
             let drawing = views::catalog::drawing(Handout::of(&lesson, None).view).expect("a drawing");
@@ -118,7 +102,7 @@ mod tests {
 
     #[test]
     fn an_invalid_lesson_is_rejected_with_cause_and_fix() {
-        let (_, good) = FILES[1];
+        let (_, good) = LESSONS[1];
         for (text, part) in [
             (good.replacen("\"task\"", "\"tusk\"", 1), "unknown field `tusk`"),
             (good.replacen("\"hints\": [", "\"hints\": [,", 1), "at line"),

@@ -4,8 +4,9 @@ use gloo::events::EventListener;
 use gloo::utils::{document, window};
 use yew::prelude::*;
 
+use crate::model::syllabus;
 use crate::platform::browser::focus_on;
-use crate::playground::{progress, syllabus};
+use crate::playground::progress;
 
 /// Renders a mark on each completed item, their count, and a link to the next one.
 #[component]
@@ -32,18 +33,13 @@ pub(super) fn CourseProgress() -> Html {
         let title = document().query_selector(&format!("{} b", link(index))).ok()??.text_content()?;
         Some(html! { <a class="button" href={addresses[index].clone()}>{"Continue · "}{title}</a> })
     });
-    let summary = html! {
-        <>
-            <label><progress max={total.to_string()} value={count.to_string()} />{format!("{count} of {total} done")}</label>
-            <button class="beside" onclick={reset}>{"Reset progress"}</button>
-            {resume.clone()}
-        </>
-    };
-    let marks = (0..total).filter(|index| done[*index]).map(mark);
-    [portal("#course-progress", summary), portal("#course-start", resume.unwrap_or_default())]
-        .into_iter()
-        .chain(marks)
-        .collect()
+    let summary = html! {<>
+        <label><progress max={total.to_string()} value={count.to_string()} />{format!("{count} of {total} done")}</label>
+        <button class="beside" onclick={reset}>{"Reset progress"}</button>
+        {resume.clone()}
+    </>};
+    let portals = [portal("#course-progress", summary), portal("#course-start", resume.unwrap_or_default())];
+    portals.into_iter().chain((0..total).filter(|index| done[*index]).map(mark)).collect()
 }
 
 /// Appends `content` to an element of the start page.

@@ -7,7 +7,7 @@ use quorate_core::id::NodeId;
 use quorate_core::time::Time;
 use quorate_core::view::Endpoint;
 
-use crate::model::trace::{Arrow, End, MessageId};
+use crate::model::trace::{Arrow, End, MessageId, endpoint_name};
 use crate::model::{Model, Selection};
 use crate::render::draw_list::{Style, Token};
 use crate::render::path::Path;
@@ -107,13 +107,6 @@ impl Message {
             (State::Delivered, Label::Beside(text, _) | Label::Content(text)) => format!("{from} → {to}: {text}"),
             (State::Delivered, _) => format!("{from} → {to}: delivered"),
         }
-    }
-}
-
-pub(crate) fn endpoint_name(end: &Endpoint) -> &str {
-    match end {
-        Endpoint::Node(node) => node.as_str(),
-        Endpoint::Client(name) => name,
     }
 }
 

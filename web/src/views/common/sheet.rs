@@ -114,13 +114,8 @@ impl Sheet {
         let spots = self.spots.iter().enumerate().rev();
         let mut near: Vec<_> =
             spots.filter_map(|(index, spot)| Some((index, spot, spot.distance(at, target)?))).collect();
-        let wins = |spot: &Spot| {
-            matches!(
-                spot.selects,
-                Selection::Node(_) | Selection::Client(_) | Selection::Message(_) | Selection::Handle(_)
-            )
-        };
-        if near.iter().any(|(_, spot, _)| wins(spot)) {
+        use Selection::{Client, Handle, Message, Node};
+        if near.iter().any(|(_, spot, _)| matches!(spot.selects, Node(_) | Client(_) | Message(_) | Handle(_))) {
             near.retain(|(_, spot, _)| !matches!(spot.selects, Selection::Link(..)));
         }
         near.into_iter().min_by(|a, b| a.2.total_cmp(&b.2)).map(|(index, ..)| index)

@@ -54,15 +54,13 @@ mod tests {
 
     use super::*;
 
-    fn call() -> impl Strategy<Value = Call> {
-        (0..8_u64, option::weighted(0.9, 0..4_u64), any::<bool>(), option::weighted(0.8, 0..2_u8)).prop_map(
-            |(start, length, is_write, value)| Call {
-                start,
-                end: length.map(|length| start + length),
-                is_write,
-                value: value.map(|it: u8| it.to_string()),
-            },
-        )
+    prop_compose! {
+        fn call()(
+            start in 0..8_u64, length in option::weighted(0.9, 0..4_u64),
+            is_write in any::<bool>(), value in option::weighted(0.8, "[01]"),
+        ) -> Call {
+            Call { start, end: length.map(|length| start + length), is_write, value }
+        }
     }
 
     proptest! {

@@ -47,16 +47,10 @@ fn draw(model: &Model, size: Size, now: Time) -> Sheet {
     let area = verdict::draw(&mut cluster.sheet, whole, font, texts);
     let active = scene.bars.iter().map(|bar| &*bar.operation.client);
     let clients = distinct_by(model.clients().iter().copied().chain(active), usize::MAX, |name| *name);
-    let (pitch, indent) =
-        ((area.height - 6.2 * font) / clients.len() as f64, font * if size.is_narrow() { 5.0 } else { 6.0 });
-    let row = |index: usize| {
-        Area::new(
-            area.left + indent,
-            3.9 * font + pitch * index as f64,
-            area.width - indent,
-            (1.8 * font).min(pitch / 2.0),
-        )
-    };
+    let pitch = (area.height - 6.2 * font) / clients.len() as f64;
+    let indent = font * if size.is_narrow() { 5.0 } else { 6.0 };
+    let first = Area::new(area.left + indent, 3.9 * font, area.width - indent, (1.8 * font).min(pitch / 2.0));
+    let row = |index: usize| Area { top: first.top + pitch * index as f64, ..first };
     let head = |row: Area| Area::around(row.at(area.left + 2.1 * font, 0.5), 4.2 * font, 2.0 * font);
     let register = row(clients.len());
     for (name, row) in clients.iter().zip((0..).map(row)) {
@@ -87,14 +81,8 @@ fn title(scene: &Scene<'_>, has_verdict: bool) -> String {
 }
 
 /// Draws a part of a row in the colour of a call's value, and returns it.
-fn draw_span(
-    cluster: &mut Cluster<'_>,
-    scene: &Scene<'_>,
-    row: Area,
-    [from, to]: [f64; 2],
-    call: Option<usize>,
-) -> Area {
-    let area = Area { left: row.left + from * row.width, width: ((to - from) * row.width).max(1.0), ..row };
+fn draw_span(cluster: &mut Cluster<'_>, scene: &Scene<'_>, row: Area, span: [f64; 2], call: Option<usize>) -> Area {
+    let area = Area { left: row.left + span[0] * row.width, width: ((span[1] - span[0]) * row.width).max(1.0), ..row };
     let mut writes = scene.calls.iter().filter(|call| call.is_write);
     let write = call.and_then(|call| writes.position(|write| write.value == scene.calls[call].value));
     let colour = write.map_or(Token::Faint, |write| COLOURS[write % COLOURS.len()]);
@@ -107,7 +95,7 @@ fn draw_span(
 /// Draws an operation, and its point with a line down to the register.
 fn draw_bar(cluster: &mut Cluster<'_>, scene: &Scene<'_>, index: usize, row: Area, register_y: Option<f64>) {
     let (bar, font) = (&scene.bars[index], cluster.font);
-    let (area, label) = (draw_span(cluster, scene, row, bar.span, bar.call), bar.label.join(" "));
+    let (area, label) = (draw_span(cluster, scene, row, bar.span, bar.call), bar.label.clone());
     let [from, to] = [Some(bar.operation.started_at), bar.operation.ended_at]
         .map(|at| at.map_or_else(|| "now".into(), format::moment));
     let description = format!("{}: {label}", format::sentence(&bar.operation.client));

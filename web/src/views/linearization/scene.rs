@@ -23,8 +23,7 @@ pub(super) struct Bar<'a> {
     pub(super) span: [f64; 2],
     /// The index of its call. An operation that neither returned nor changed anything has none.
     pub(super) call: Option<usize>,
-    /// What it does, and its value.
-    pub(super) label: [String; 2],
+    pub(super) label: String,
 }
 
 #[derive(Default)]
@@ -59,9 +58,8 @@ impl<'a> Scene<'a> {
             if let Some(call) = call {
                 scene.order.push(scene.calls.len());
                 scene.calls.push(call);
-                scene
-                    .points
-                    .push(span[0] + (span[1] - span[0]) * f64::from(model.focus.annotations.point(index)) / 100.0);
+                let percent = f64::from(model.focus.annotations.point(index));
+                scene.points.push(span[0] + (span[1] - span[0]) * percent / 100.0);
                 scene.clients.push(format::sentence(&operation.client));
             }
         }
@@ -94,7 +92,7 @@ impl<'a> Scene<'a> {
         facts.set("contradicted", contradicted.first().map_or("none", |(read, _)| &self.clients[*read]));
         facts.set("linearizable", if checker::is_linearizable(&self.calls) { "yes" } else { "no" });
         facts.set("order", self.order_text());
-        self.bars.iter().for_each(|bar| facts.set(format!("last.{}", bar.operation.client), bar.label.join(" ")));
+        self.bars.iter().for_each(|bar| facts.set(format!("last.{}", bar.operation.client), &bar.label));
         facts
     }
 }
@@ -104,7 +102,7 @@ pub(super) fn value_text(value: Value<'_>) -> String {
 }
 
 /// Returns an operation's call and its label, as they were at a time.
-fn call_of(operation: &OperationView, now: Time) -> (Option<Call>, [String; 2]) {
+fn call_of(operation: &OperationView, now: Time) -> (Option<Call>, String) {
     let (start, end) = (operation.started_at.0, operation.ended_at.filter(|end| *end <= now).map(|end| end.0));
     let is_write = operation.operation != OperationKind::Get;
     let (verb, written) = (if is_write { "write" } else { "read" }, operation.value.clone());
@@ -116,9 +114,9 @@ fn call_of(operation: &OperationView, now: Time) -> (Option<Call>, [String; 2]) 
             (None, written, " failed")
         }
         None if is_write => (None, written, " …"),
-        outcome => return (None, [verb.into(), outcome.map_or("…", |_| "failed").into()]),
+        outcome => return (None, format!("{verb} {}", outcome.map_or("…", |_| "failed"))),
     };
-    let label = [verb.into(), value_text(value.as_deref()) + note];
+    let label = format!("{verb} {}{note}", value_text(value.as_deref()));
     (Some(Call { start, end, is_write, value }), label)
 }
 

@@ -110,7 +110,7 @@ fn of_network(model: &Model, node: &NodeId) -> Vec<Entry> {
     let side = |node: &NodeId| sides.iter().find(|side| side.contains(node));
     let is_isolated = |node: &NodeId| side(node).is_some_and(|side| side.len() == 1);
     let mut entries = vec![if is_isolated(node) {
-        // Other isolated nodes stay so, unless there is nobody else.
+        // Other isolated nodes stay so, unless no other node is left.
         let joins = |peer: &NodeId| !is_isolated(peer) || sides.len() == count;
         Entry::new(Section::Main, "Reconnect", heal(model, |a, b| a == node && joins(b)))
     } else {

@@ -41,10 +41,8 @@ impl Request {
     /// Returns the actions of the read and of the write. A drawing of both kinds of key gets a request for each.
     pub(super) fn actions(&self, model: &Model, client: &str) -> [Vec<Action>; 2] {
         let kinds = [self.is_strong].into_iter().chain(model.focus.shows(&SIDES).then_some(true));
-        kinds
-            .map(|is_strong| <(_, _)>::from(self.of_kind(model, client, is_strong)))
-            .collect::<(Vec<_>, Vec<_>)>()
-            .into()
+        let (reads, writes) = kinds.map(|is_strong| <(_, _)>::from(self.of_kind(model, client, is_strong))).unzip();
+        [reads, writes]
     }
 
     fn of_kind(&self, model: &Model, client: &str, is_strong: bool) -> [Action; 2] {

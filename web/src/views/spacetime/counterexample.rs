@@ -62,15 +62,10 @@ fn draw(model: &Model, evidence: &Evidence, (width, height): (f64, f64)) -> Draw
         messages.chain(cuts).flatten().chain(numbered).chain([evidence.from, evidence.at]).collect();
     let scale =
         Scale::Order { moments: times.range(evidence.from..=evidence.at).copied().collect(), quiet: Vec::new() };
+    let is_downward = height > width;
+    let width = if is_downward { width } else { width - MARGIN };
     // A present beyond the end has no line.
-    let lanes = Lanes::new(
-        if height > width { width } else { width - MARGIN },
-        height,
-        height > width,
-        lane_count(model),
-        Time(evidence.at.0 + 1),
-        scale,
-    );
+    let lanes = Lanes::new(width, height, is_downward, lane_count(model), Time(evidence.at.0 + 1), scale);
     let (mut list, map, mut taken) = (canvas_content(model, &lanes).list, LaneMap::new(model), Vec::new());
     for (index, moment) in evidence.moments.iter().enumerate() {
         let Some(lane) = map.lane(&moment.lane) else { continue };

@@ -6,9 +6,9 @@ use super::highlight;
 use super::positions::{EventSign, sign_of, way};
 use super::scene::{DIMMED, GLYPH, Scene};
 use crate::model::Selection;
+use crate::model::trace::endpoint_name;
 use crate::render::draw_list::{Align, DrawList, Glyph, Point, Shape, Style, Token};
 use crate::text::{describe, format};
-use crate::views::cluster::endpoint_name;
 
 /// Approximate width of a character in a label, in pixels.
 const LETTER: f64 = 6.2;

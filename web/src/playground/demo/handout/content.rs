@@ -69,17 +69,9 @@ pub(super) fn record(panels: &mut Vec<Panel>, demo: &Demo, presenter: &Presenter
         }
     } else if let Some(drawing) = catalog::drawing(model.stage) {
         let sheets = [WIDE_MIN, NARROW_MIN].map(|size| ((drawing.draw)(model, size, model.playback.now), size));
-        let svg: String =
-            sheets.iter().map(|(sheet, size)| svg::inline(&sheet.list, (size.width, size.height))).collect();
+        let images = sheets.iter().map(|(sheet, size)| svg::inline(&sheet.list, (size.width, size.height)));
+        let svg = images.collect::<String>().into();
         let (step, description) = (scene.step.clone(), sheets[0].0.words.join(" "));
-        panels.push(Panel {
-            step,
-            caption,
-            svg: svg.into(),
-            description,
-            settings,
-            outcomes: Vec::new(),
-            variants: vec![variant],
-        });
+        panels.push(Panel { step, caption, svg, description, settings, outcomes: Vec::new(), variants: vec![variant] });
     }
 }

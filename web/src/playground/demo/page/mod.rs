@@ -22,10 +22,10 @@ use super::url::DemoLink;
 use super::{address, source};
 use crate::components::story;
 use crate::model::pacing::Request;
+use crate::model::syllabus::Kind;
 use crate::platform::browser::{is_embedded, media_matches, post_to_parent, show_address, toggle_theme};
-use crate::playground::frame::Frame;
+use crate::playground::frame::{Frame, notice};
 use crate::playground::progress;
-use crate::playground::syllabus::Kind;
 use crate::views::common::msg::ViewMsg;
 
 /// The properties of the page. A link to another demo needs a new component.
@@ -114,9 +114,6 @@ impl Component for DemoPage {
         let handout = format!("{}&print", DemoLink::to(&context.props().link.source));
         let exits = Exits { handout, sandbox: session.and_then(Session::sandbox_fragment), is_embedded: is_embedded() };
         let title = self.demo.as_ref().map_or("Demo", |(demo, _)| &demo.title).to_owned();
-        let notice = |role: &'static str, text: &str| {
-            [html! { <p class="demo-notice" {role}>{text}</p> }, html! {}, html! {}, html! {}]
-        };
         let failure = self.failure.as_ref().or_else(|| session?.simulator.as_ref().err());
         let (state, [stage, controls, sentence, navigation]) = match (failure, &self.demo) {
             (Some(message), _) => ("failed", notice("alert", message)),

@@ -3,58 +3,38 @@
 //! The token is the build ID, a hash of the student ID, the actions in Base64, and a checksum. All but the actions are
 //! eight hex digits. This envelope must never change, so that every build recognises the links of every other.
 
-use std::fmt;
-
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use percent_encoding::{NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode};
-use serde::{Deserialize, Serialize};
 use xxhash_rust::xxh64::xxh64;
 
+use super::protocol::Submission;
+
 /// Identifies the sources that decide a replay; see `build.rs`.
-pub const BUILD: &str = env!("QUORATE_EXERCISE_BUILD");
+pub(crate) const BUILD: &str = env!("QUORATE_EXERCISE_BUILD");
 /// The longest fragment. It fits a spreadsheet's cell.
-pub const LINK_BYTES_MAX: usize = 16 * 1_024;
+const LINK_BYTES_MAX: usize = 16 * 1_024;
 const STUDENT_CHARS_MAX: usize = 100;
 const HASH_DIGITS: usize = 8;
 
-/// A student's solution of an exercise.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct SolutionLink {
-    /// The exercise's ID.
-    pub exercise: String,
-    /// The student's ID, as [`student_id`] returns it.
-    pub student: String,
-    /// The encoded actions, which only the same build can replay.
-    pub actions: Vec<u8>,
-}
-
 /// The reason why a link cannot be replayed.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum LinkError {
-    /// The address of an exercise.
+pub(crate) enum LinkError {
     #[error("The link opens the exercise but has no solution. Use the link that appears once it is solved.")]
     NoSolution,
-    /// The checksum does not match.
     #[error("The link was cut off or changed. Copy the whole link again.")]
     Broken,
-    /// Longer than [`LINK_BYTES_MAX`].
     #[error("The link is longer than {LINK_BYTES_MAX} characters. Solve the exercise with fewer actions.")]
     Oversized,
-    /// Intact but for the student ID.
     #[error("The student ID in the link was changed. Solve the exercise under that ID.")]
     Foreign,
-    /// Intact, and made by this other build.
     #[error("The link is from build {0}, and this page is build {BUILD}. Open it on the site that made it.")]
     OtherBuild(String),
 }
 
-impl SolutionLink {
+impl Submission {
     /// Parses a URL fragment.
-    ///
-    /// # Errors
-    /// Returns the reason why this build cannot replay it.
-    pub fn read(fragment: &str) -> Result<Self, LinkError> {
+    pub(crate) fn from_link(fragment: &str) -> Result<Self, LinkError> {
         if fragment.len() > LINK_BYTES_MAX {
             return Err(LinkError::Oversized);
         }
@@ -75,16 +55,17 @@ impl SolutionLink {
         } else if build != BUILD {
             Err(LinkError::OtherBuild(build.into()))
         } else {
-            Ok(Self { exercise, student, actions: URL_SAFE_NO_PAD.decode(actions).map_err(|_| LinkError::Broken)? })
+            let actions = URL_SAFE_NO_PAD.decode(actions).or(Err(LinkError::Broken))?;
+            let (steps, end, hash) = postcard::from_bytes(&actions).or(Err(LinkError::Broken))?;
+            Ok(Self { exercise, student, steps, end, hash })
         }
     }
-}
 
-impl fmt::Display for SolutionLink {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+    pub(crate) fn link(&self) -> String {
+        let actions = postcard::to_allocvec(&(&self.steps, self.end, self.hash)).expect("actions are serialisable");
         let (exercise, student) = (&self.exercise, utf8_percent_encode(&self.student, NON_ALPHANUMERIC));
-        let body = format!("{BUILD}{}{}", hash(&self.student), URL_SAFE_NO_PAD.encode(&self.actions));
-        write!(f, "exercise={exercise}&student={student}&solution={body}{}", hash(&format!("{exercise} {body}")))
+        let body = format!("{BUILD}{}{}", hash(&self.student), URL_SAFE_NO_PAD.encode(actions));
+        format!("exercise={exercise}&student={student}&solution={body}{}", hash(&format!("{exercise} {body}")))
     }
 }
 
@@ -95,8 +76,7 @@ pub(crate) fn parameter(fragment: &str, name: &str) -> String {
 }
 
 /// Normalises a typed student ID, so that case, spacing and the keyboard's choice of code points do not matter.
-#[must_use]
-pub fn student_id(typed: &str) -> String {
+pub(crate) fn student_id(typed: &str) -> String {
     // The browser has Unicode's tables, which would otherwise enlarge the download.
     #[cfg(target_family = "wasm")]
     let typed = String::from(js_sys::JsString::from(typed).normalize("NFKC"));

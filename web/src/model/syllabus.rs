@@ -16,27 +16,37 @@ impl Kind {
     }
 }
 
-/// The ids of each lecture's demos, lessons and exercises.
-const LECTURES: [[&[&str]; 3]; 6] = [
-    [
-        &["consistent-hashing", "quorums"],
-        &["a-fair-ring", "old-news", "any-two-may-die", "lose-a-write"],
-        &["early-ack", "first-response"],
-    ],
-    [
-        &["happens-before", "vector-clocks", "crdts"],
-        &["merge-the-carts", "the-item-that-came-back", "the-clock-decides"],
-        &["newest-wins"],
-    ],
-    [
-        &["gossip", "hinted-handoff", "merkle-trees"],
-        &["framed", "a-note-at-the-neighbours", "one-in-five-hundred"],
-        &["lost-hint", "no-fsync"],
-    ],
-    [&["linearizability", "cap"], &["two-hold-one-lock"], &["empty-replica"]],
-    [&["raft-elections", "raft-replication"], &["nothing-is-decided"], &["hasty-follower", "double-vote"]],
-    [&["raft-safety"], &["who-may-lead", "the-leader-who-was-not-told"], &["stale-leader", "figure-8"]],
-];
+/// Defines the lectures, and embeds the file of each item. A binary contains only the kinds of files that it uses.
+macro_rules! course {
+    ($(demos: $($demo:literal),+; lessons: $($lesson:literal),+; exercises: $($exercise:literal),+;)+) => {
+        const LECTURES: [[&[&str]; 3]; 6] = [$([&[$($demo),+], &[$($lesson),+], &[$($exercise),+]]),+];
+        pub(crate) const DEMOS: [(&str, &str); 13] = course!("demos": $($($demo)+)+);
+        pub(crate) const LESSONS: [(&str, &str); 14] = course!("lessons": $($($lesson)+)+);
+        pub(crate) const EXERCISES: [(&str, &str); 10] = course!("exercises": $($($exercise)+)+);
+    };
+    ($folder:literal: $($id:literal)+) => { [$(($id, include_str!(concat!("../../", $folder, "/", $id, ".json")))),+] };
+}
+
+course! {
+    demos: "consistent-hashing", "quorums";
+        lessons: "a-fair-ring", "old-news", "any-two-may-die", "lose-a-write";
+        exercises: "early-ack", "first-response";
+    demos: "happens-before", "vector-clocks", "crdts";
+        lessons: "merge-the-carts", "the-item-that-came-back", "the-clock-decides";
+        exercises: "newest-wins";
+    demos: "gossip", "hinted-handoff", "merkle-trees";
+        lessons: "framed", "a-note-at-the-neighbours", "one-in-five-hundred";
+        exercises: "lost-hint", "no-fsync";
+    demos: "linearizability", "cap";
+        lessons: "two-hold-one-lock";
+        exercises: "empty-replica";
+    demos: "raft-elections", "raft-replication";
+        lessons: "nothing-is-decided";
+        exercises: "hasty-follower", "double-vote";
+    demos: "raft-safety";
+        lessons: "who-may-lead", "the-leader-who-was-not-told";
+        exercises: "stale-leader", "figure-8";
+}
 
 /// Returns every item of the course in order.
 pub(crate) fn items() -> impl Iterator<Item = (Kind, &'static str)> {
