@@ -249,13 +249,14 @@ fn a_lesson_does_not_wait_for_a_learner_who_has_already_acted() {
     let (lesson, mut viewer) = (serde_json::from_str::<Lesson>(file).expect("a lesson"), Viewer::new(1, 1));
     viewer.send(Command::Learn { moment: lesson.begin, lesson: Box::new(lesson), deeds: Vec::new() });
     viewer.send(Command::Play);
-    viewer.send(Command::Act(request(Some("eggs"), None)));
+    let put = ClientOperation::Put { key: key("cart"), value: "eggs".into(), informed: false };
+    viewer.send(Command::Act(viewer.1.request("carol".into(), node("C"), put, None)));
     let has_hint = (0..200).any(|_| {
         viewer.turn(TURN);
-        viewer.1.view.nodes.iter().any(|node| !node.hints.is_empty())
+        viewer.1.pacing.sentence.as_ref().is_some_and(|sentence| sentence.contains("hint for D"))
     });
     assert!(has_hint);
     viewer.send(Command::Act(Action::Restart { node: node("D") }));
     let story = viewer.watch();
-    assert!(story.contains("acknowledged") && story.contains("handed off"), "{story}");
+    assert_eq!(viewer.0.player().lesson().expect("a lesson").1, 2, "solved without a rest: {story}");
 }
