@@ -1,51 +1,61 @@
 //! Explains a violation from the replays with and without the bug.
 
 use quorate_core::event::{Event, EventKind, MessageKind, OperationKind};
+use quorate_core::id::NodeId;
+use quorate_core::sim::{Action, CrashEffect, Step, node_name};
+use quorate_core::time::Time;
 use quorate_core::view::{ContentView, Endpoint, OperationView, OutcomeView};
 
 use super::checker::Anomaly;
 use super::file::Exercise;
 use super::protocol::{Evidence, Moment};
-use super::replay::Replay;
+use super::replay::{Replay, route};
 use crate::model::traffic;
 use crate::text::{describe, format, narration};
 
-/// The most moments in an explanation. The latest are kept.
+/// The most faults in an explanation, and the most consequences. The latest are kept.
 const MOMENTS_MAX: usize = 8;
 
-pub(super) fn collect(exercise: &Exercise, anomaly: &Anomaly, buggy: &Replay, correct: &Replay) -> Evidence {
+pub(super) fn collect(
+    exercise: &Exercise,
+    steps: &[Step],
+    anomaly: &Anomaly,
+    [buggy, correct]: [&Replay; 2],
+) -> Evidence {
     let (from, at, operations) = (buggy.begin, buggy.world.now(), buggy.world.view().operations);
-    let mut moments: Vec<_> =
-        operations.iter().filter_map(response).chain(buggy.events.iter().filter_map(turning_point)).collect();
-    let instead = |operation| outcome_without_bug(operation, buggy, correct);
-    let (sentence, instead) = match anomaly {
-        Anomaly::LostWrite(write) => (format!("{} was acknowledged, but no disk has it", name(write)), instead(write)),
+    let mut violation = Vec::new();
+    let (sentence, subject) = match anomaly {
+        Anomaly::LostWrite(write) => (format!("{} was acknowledged, but no disk has it", name(write)), Some(write)),
         Anomaly::LostUpdate(write) => {
+            violation.push(moment(at, &write.node, &format!("the replicas converged, and dropped {}", name(write))));
             let loss = "was acknowledged, but every replica has dropped it for a concurrent write";
-            (format!("{} {loss}", name(write)), instead(write))
+            (format!("{} {loss}", name(write)), Some(write))
         }
         Anomaly::StaleRead(read) => {
-            (format!("{}, and missed a write that had completed before it began", outcome(read)), instead(read))
+            (outcome(read) + ", and missed a write that had completed before it began", Some(read))
         }
         Anomaly::Diverged { index } => {
             let mut clauses = Vec::new();
             for (at, node, entry) in buggy.applied.iter().filter(|(.., entry)| entry.index == *index) {
                 let clause = format!("{node} applied {} of term {}", entry_name(&entry.content), entry.term);
-                let sentence = format!("{clause} at index {index}.");
-                moments.push(Moment { at: *at, lane: Endpoint::Node(node.clone()), sentence });
+                violation.push(moment(*at, node, &format!("{clause} at index {index}")));
                 clauses.push(clause);
             }
-            let sentence = format!("at index {index}, {}", clauses.join(", but "));
-            (sentence, "no two nodes applied different entries at one index".into())
+            (format!("at index {index}, {}", clauses.join(", but ")), None)
         }
     };
+    // Both replays send the same requests in the same order.
+    let instead = match operations.iter().zip(correct.world.view().operations).find(|(own, _)| Some(*own) == subject) {
+        Some((_, other)) if other.outcome == Some(OutcomeView::Written) => outcome(&other) + " and not lost",
+        Some((_, other)) => outcome(&other),
+        None => "the invariant held".into(),
+    };
+    let is_relevant = |key| subject.is_none_or(|subject| &subject.key == key);
+    let events = buggy.events.iter().filter(|it| it.kind.key().is_none_or(is_relevant)).filter_map(turning_point);
+    let responses = operations.iter().filter(|it| is_relevant(&it.key)).filter_map(response);
+    let mut moments = [latest(events.chain(responses).collect()), latest(faults(steps, buggy)), violation].concat();
     moments.retain(|moment| moment.at >= from);
     moments.sort_by_key(|moment| moment.at);
-    // Of what a node does in one instant, the last counts: a lost disk implies the crash.
-    moments.reverse();
-    moments.dedup_by_key(|moment| (moment.at, moment.lane.clone()));
-    moments.truncate(MOMENTS_MAX);
-    moments.reverse();
     let is_shown = |event: &&Event| {
         !matches!(event.kind.message(), Some(MessageKind::Exchange | MessageKind::ExchangeAnswer | MessageKind::Seat))
             && traffic::of_event(&event.kind).is_none_or(|kind| exercise.traffic.contains(&kind))
@@ -82,27 +92,48 @@ fn outcome(operation: &OperationView) -> String {
     }
 }
 
-fn outcome_without_bug(operation: &OperationView, buggy: &Replay, correct: &Replay) -> String {
-    // Both replays send the same requests in the same order.
-    let mut pairs = buggy.world.view().operations.into_iter().zip(correct.world.view().operations);
-    match pairs.find(|(own, _)| own.id == operation.id) {
-        Some((_, other)) if other.outcome == Some(OutcomeView::Written) => outcome(&other) + " and not lost",
-        Some((_, other)) => outcome(&other),
-        None => "the invariant held".into(),
-    }
+fn latest(mut moments: Vec<Moment>) -> Vec<Moment> {
+    moments.sort_by_key(|moment| moment.at);
+    moments.split_off(moments.len().saturating_sub(MOMENTS_MAX))
+}
+
+fn moment(at: Time, node: &NodeId, clause: &str) -> Moment {
+    Moment { at, lane: Endpoint::Node(node.clone()), sentence: format::sentence(clause) + "." }
+}
+
+/// Describes the student's faults and remedies. Links that were cut or healed together make one moment.
+fn faults(steps: &[Step], replay: &Replay) -> Vec<Moment> {
+    let cut = |step: &Step| if let Action::Link { cut, .. } = step.action { Some((step.at, cut)) } else { None };
+    let describe = |press: &[Step]| {
+        let narrated = narration::actions(press, &[]);
+        let (node, clause) = match &press[0].action {
+            Action::Crash { node, disk: CrashEffect::Lost } => (node, format!("{node} crashed, and lost its disk")),
+            Action::Crash { node, .. } => (node, format!("{node} crashed, and lost its memory")),
+            Action::Restart { node } => (node, format!("{node} restarted")),
+            Action::Pause { node } => (node, format!("{node} was paused")),
+            Action::Resume { node } => (node, format!("{node} resumed")),
+            Action::Partition { groups } => (groups.first()?.first()?, narrated?),
+            Action::Link { from, .. } => (from, narrated?),
+            Action::Heal => (&node_name(0), narrated?),
+            Action::Message { sending, .. } => {
+                let (from, to, kind) = route(replay.events.iter().find(|event| event.id == *sending)?)?;
+                (from, format!("{}: {} from {from} to {to}", narrated?, describe::message(kind)))
+            }
+            _ => return None,
+        };
+        Some(moment(Time(replay.begin.0 + press[0].at.0), node, &clause))
+    };
+    steps.chunk_by(|a, b| cut(a).is_some() && cut(a) == cut(b)).filter_map(describe).collect()
 }
 
 fn response(operation: &OperationView) -> Option<Moment> {
-    let (lane, sentence) = (Endpoint::Client(operation.client.clone()), outcome(operation) + ".");
-    Some(Moment { at: operation.ended_at?, lane, sentence })
+    let sentence = format!("{} (via {}).", outcome(operation), operation.node);
+    Some(Moment { at: operation.ended_at?, lane: Endpoint::Client(operation.client.clone()), sentence })
 }
 
 /// Describes an event that changes the course of a run.
 fn turning_point(event: &Event) -> Option<Moment> {
     let what = match &event.kind {
-        EventKind::Crashed => "crashed, and lost its memory".into(),
-        EventKind::DiskFault { .. } => "crashed, and lost its disk".into(),
-        EventKind::Started { .. } => "restarted".into(),
         EventKind::Led { term } => format!("became the leader of term {term}"),
         EventKind::QuorumMet { operation, by, .. } => {
             let kind = if *operation == OperationKind::Get { "read" } else { "write" };
@@ -112,5 +143,5 @@ fn turning_point(event: &Event) -> Option<Moment> {
         EventKind::Repaired { .. } => "started a repair".into(),
         _ => return None,
     };
-    Some(Moment { at: event.at, lane: Endpoint::Node(event.node.clone()), sentence: format!("{} {what}.", event.node) })
+    Some(moment(event.at, &event.node, &format!("{} {what}", event.node)))
 }

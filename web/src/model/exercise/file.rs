@@ -8,6 +8,7 @@ use quorate_core::sim::lesson::{LessonTool, Traffic};
 use quorate_core::sim::player::Command;
 use quorate_core::sim::script::{Instruction, Script};
 use quorate_core::sim::{Action, Setting};
+use quorate_core::view::{OperationView, OutcomeView};
 use serde::Deserialize;
 use xxhash_rust::xxh64::xxh64;
 
@@ -52,6 +53,15 @@ impl Exercise {
 
     pub(crate) fn find(id: &str) -> Option<&'static Self> {
         Self::all().iter().find(|exercise| exercise.id == id)
+    }
+
+    /// Explains why the latest operation is no violation, if it is a read that missed a concurrent write.
+    pub(crate) fn near_miss(&self, operations: &[&OperationView]) -> Option<&'static str> {
+        let read = operations.last().filter(|_| self.property == Property::FreshReads)?;
+        let Some(OutcomeView::Found(values)) = &read.outcome else { return None };
+        let write = operations.iter().rfind(|it| it.key == read.key && it.outcome == Some(OutcomeView::Written))?;
+        (write.ended_at? >= read.started_at && !values.contains(write.value.as_ref()?))
+            .then_some("The read began before the write was acknowledged, so it may miss it. Read afterwards.")
     }
 
     /// Returns the commands that bring a player to the start of a student's run.

@@ -9,7 +9,7 @@ use quorate_core::time::Time;
 use super::checker::Property;
 use super::file::Exercise;
 use super::judge::{admit, judge};
-use super::protocol::{Request, Response, Submission, Verdict};
+use super::protocol::{Request, Response, Submission};
 use crate::model::pacing::{self, Pacer};
 
 /// The state of the exercises' Worker.
@@ -71,10 +71,8 @@ impl Homework {
     /// Returns the messages since the last call.
     pub fn response(&mut self) -> Vec<Response> {
         let update = self.pacer.response().filter(|_| self.attempt.is_some());
-        // A frame follows the start of its run, and precedes its verdict.
-        let place = self.outbox.iter().rposition(|it| matches!(it, Response::Started { .. })).map_or(0, |at| at + 1);
-        self.outbox.splice(place..place, update.map(|update| Response::Pacer(Box::new(update))));
-        std::mem::take(&mut self.outbox)
+        // A frame precedes its verdict.
+        update.map(Box::new).map(Response::Pacer).into_iter().chain(self.outbox.drain(..)).collect()
     }
 
     fn start(&mut self, id: &str, student: String) {
@@ -85,7 +83,6 @@ impl Homework {
         self.pacer.complete(Command::Watch(Some(exercise.key.clone())));
         let (begin, prepared) = (self.player().world().now(), self.player().applied().len());
         self.attempt = Some(Attempt { exercise, student, begin, prepared, checked_at: Some(begin), is_judged: false });
-        self.outbox.push(Response::Started { begin });
     }
 
     fn replay(&mut self, submission: Submission) {
@@ -98,7 +95,7 @@ impl Homework {
             }
             self.pacer.complete(Command::Seek(Time(begin.0 + submission.end.0)));
         }
-        self.announce(judge(&submission), submission);
+        self.announce(submission);
     }
 
     /// Returns the student's actions so far, without the hash of the run.
@@ -126,14 +123,16 @@ impl Homework {
             && (admit(&submission).is_err() || property.anomaly(world).is_some())
         {
             submission.hash = world.hash();
-            self.announce(judge(&submission), submission);
+            self.announce(submission);
         }
     }
 
-    fn announce(&mut self, verdict: Verdict, submission: Submission) {
+    fn announce(&mut self, submission: Submission) {
+        let Some(attempt) = &mut self.attempt else { return };
+        attempt.is_judged = true;
         self.pacer.request(Command::Pause.into());
-        self.attempt.iter_mut().for_each(|attempt| attempt.is_judged = true);
-        self.outbox.push(Response::Judged(Some(Box::new((submission, verdict)))));
+        let verdict = judge(&submission);
+        self.outbox.push(Response::Judged(Some(Box::new((submission, verdict, attempt.begin)))));
     }
 
     fn withdraw_verdict(&mut self) {

@@ -9,47 +9,48 @@ use quorate_core::time::Time;
 
 use super::evidence;
 use super::file::Exercise;
-use super::protocol::{DURATION_MAX, STEPS_MAX, Submission, TEXT_BYTES_MAX, Verdict};
+use super::protocol::{Rejection, Submission, Verdict};
 use super::replay::Replay;
 
+pub(super) const STEPS_MAX: usize = 200;
+const TEXT_BYTES_MAX: usize = 64;
+const SECONDS_MAX: usize = 300;
 /// How much longer the correct cluster runs: until every request has ended, so that merely being slower does not count.
 const GRACE: Duration = Duration::from_secs(11);
 
 pub(super) fn judge(submission: &Submission) -> Verdict {
-    let exercise = match admit(submission) {
-        Ok(exercise) => exercise,
-        Err(verdict) => return *verdict,
-    };
+    let exercise = admit(submission)?;
     let buggy = Replay::new(exercise, submission, None);
     if buggy.world.hash() != submission.hash {
-        return Verdict::Foreign;
+        return Err(Rejection::Foreign);
     }
-    let Some(anomaly) = exercise.property.anomaly(&buggy.world) else { return Verdict::NoViolation };
+    let anomaly = exercise.property.anomaly(&buggy.world).ok_or(Rejection::NoViolation)?;
     let mut correct = Replay::new(exercise, submission, Some(&buggy));
     for delay in [Duration::ZERO, GRACE] {
         correct.world.run_until(correct.world.now() + delay);
         if exercise.property.anomaly(&correct.world).is_some() {
-            return Verdict::AlsoWithoutBug;
+            return Err(Rejection::AlsoWithoutBug);
         }
     }
-    Verdict::Passed(evidence::collect(exercise, &anomaly, &buggy, &correct))
+    Ok(evidence::collect(exercise, &submission.steps, &anomaly, [&buggy, &correct]))
 }
 
 /// Returns the exercise of a submission that is within the limits, and has only actions that the page offers.
-pub(super) fn admit(submission: &Submission) -> Result<&'static Exercise, Box<Verdict>> {
+pub(super) fn admit(submission: &Submission) -> Result<&'static Exercise, Rejection> {
     let Submission { exercise, steps, end, .. } = submission;
-    let exercise = Exercise::find(exercise).ok_or(Verdict::UnknownExercise)?;
-    let rejection = if steps.len() > STEPS_MAX || *end > Time::ZERO + DURATION_MAX {
-        Some(Verdict::Oversized)
+    let exercise = Exercise::find(exercise).ok_or(Rejection::UnknownExercise)?;
+    if steps.len() > STEPS_MAX {
+        Err(Rejection::Oversized(STEPS_MAX, "actions".into()))
+    } else if *end > Time::ZERO + Duration::from_secs(SECONDS_MAX as u64) {
+        Err(Rejection::Oversized(SECONDS_MAX, "s of simulated time".into()))
     } else if !steps.iter().map(|step| step.at).chain([*end]).is_sorted() {
-        Some(Verdict::Forbidden("actions that are out of order".into()))
+        Err(Rejection::Forbidden("actions that are out of order".into()))
     } else {
-        steps.iter().find_map(|step| rejection(exercise, &step.action))
-    };
-    rejection.map_or(Ok(exercise), |verdict| Err(verdict.into()))
+        steps.iter().find_map(|step| rejection(exercise, &step.action)).map_or(Ok(exercise), Err)
+    }
 }
 
-fn rejection(exercise: &Exercise, action: &Action) -> Option<Verdict> {
+fn rejection(exercise: &Exercise, action: &Action) -> Option<Rejection> {
     let is_strong = exercise.setting.strong;
     // A tool covers more variants of an action than a menu has.
     let texts: Option<[&str; 3]> = match action {
@@ -72,7 +73,8 @@ fn rejection(exercise: &Exercise, action: &Action) -> Option<Verdict> {
         _ => Some([""; 3]),
     };
     match (forbidden(&exercise.tools, action), texts) {
-        (None, Some(texts)) => texts.iter().any(|text| text.len() > TEXT_BYTES_MAX).then_some(Verdict::Oversized),
-        (what, _) => Some(Verdict::Forbidden(what.unwrap_or("this action").into())),
+        (None, Some(texts)) if texts.iter().all(|text| text.len() <= TEXT_BYTES_MAX) => None,
+        (None, Some(_)) => Some(Rejection::Oversized(TEXT_BYTES_MAX, "bytes in a key or value".into())),
+        (what, _) => Some(Rejection::Forbidden(what.unwrap_or("this action").into())),
     }
 }

@@ -8,55 +8,40 @@ use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use percent_encoding::{NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode};
 use xxhash_rust::xxh64::xxh64;
 
-use super::protocol::Submission;
+use super::protocol::{BUILD, Rejection, Submission};
 
-/// Identifies the sources that decide a replay; see `build.rs`.
-pub(crate) const BUILD: &str = env!("QUORATE_EXERCISE_BUILD");
 /// The longest fragment. It fits a spreadsheet's cell.
 const LINK_BYTES_MAX: usize = 16 * 1_024;
 const STUDENT_CHARS_MAX: usize = 100;
 const HASH_DIGITS: usize = 8;
-
-/// The reason why a link cannot be replayed.
-#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub(crate) enum LinkError {
-    #[error("The link opens the exercise but has no solution. Use the link that appears once it is solved.")]
-    NoSolution,
-    #[error("The link was cut off or changed. Copy the whole link again.")]
-    Broken,
-    #[error("The link is longer than {LINK_BYTES_MAX} characters. Solve the exercise with fewer actions.")]
-    Oversized,
-    #[error("The student ID in the link was changed. Solve the exercise under that ID.")]
-    Foreign,
-    #[error("The link is from build {0}, and this page is build {BUILD}. Open it on the site that made it.")]
-    OtherBuild(String),
-}
+/// Stands for a space. Mail programs and forms decode `%20` and `+`, which would split the link.
+const SPACE: &str = "~";
 
 impl Submission {
     /// Parses a URL fragment.
-    pub(crate) fn from_link(fragment: &str) -> Result<Self, LinkError> {
+    pub(crate) fn from_link(fragment: &str) -> Result<Self, Rejection> {
         if fragment.len() > LINK_BYTES_MAX {
-            return Err(LinkError::Oversized);
+            return Err(Rejection::Oversized(LINK_BYTES_MAX, "characters in its link".into()));
         }
         let [exercise, student, token] = ["exercise", "student", "solution"].map(|name| parameter(fragment, name));
         if student.is_empty() && token.is_empty() {
-            return Err(LinkError::NoSolution);
+            return Err(Rejection::NoSolution);
         }
         if !token.is_ascii() || token.len() < 3 * HASH_DIGITS {
-            return Err(LinkError::Broken);
+            return Err(Rejection::Broken);
         }
         let (body, checksum) = token.split_at(token.len() - HASH_DIGITS);
         let (build, rest) = body.split_at(HASH_DIGITS);
         let (owner, actions) = rest.split_at(HASH_DIGITS);
         if checksum != hash(&format!("{exercise} {body}")) {
-            Err(LinkError::Broken)
+            Err(Rejection::Broken)
         } else if owner != hash(&student) {
-            Err(LinkError::Foreign)
+            Err(Rejection::Foreign)
         } else if build != BUILD {
-            Err(LinkError::OtherBuild(build.into()))
+            Err(Rejection::OtherBuild(build.into()))
         } else {
-            let actions = URL_SAFE_NO_PAD.decode(actions).or(Err(LinkError::Broken))?;
-            let (steps, end, hash) = postcard::from_bytes(&actions).or(Err(LinkError::Broken))?;
+            let actions = URL_SAFE_NO_PAD.decode(actions).or(Err(Rejection::Broken))?;
+            let (steps, end, hash) = postcard::from_bytes(&actions).or(Err(Rejection::Broken))?;
             Ok(Self { exercise, student, steps, end, hash })
         }
     }
@@ -66,13 +51,14 @@ impl Submission {
         let (exercise, student) = (&self.exercise, utf8_percent_encode(&self.student, NON_ALPHANUMERIC));
         let body = format!("{BUILD}{}{}", hash(&self.student), URL_SAFE_NO_PAD.encode(actions));
         format!("exercise={exercise}&student={student}&solution={body}{}", hash(&format!("{exercise} {body}")))
+            .replace("%20", SPACE)
     }
 }
 
 /// Returns a fragment's decoded parameter, which is empty if it is absent.
 pub(crate) fn parameter(fragment: &str, name: &str) -> String {
     let value = fragment.split(['#', '&']).find_map(|part| part.strip_prefix(name)?.strip_prefix('='));
-    percent_decode_str(value.unwrap_or_default()).decode_utf8_lossy().into_owned()
+    percent_decode_str(&value.unwrap_or_default().replace(SPACE, " ")).decode_utf8_lossy().into_owned()
 }
 
 /// Normalises a typed student ID, so that case, spacing and the keyboard's choice of code points do not matter.

@@ -14,4 +14,5 @@ mod tests;
 
 pub(crate) use file::Exercise;
 pub use homework::Homework;
-pub use protocol::{Evidence, Moment, Request, Response, Submission, Verdict};
+pub(crate) use protocol::BUILD;
+pub use protocol::{Evidence, Moment, Rejection, Request, Response, Submission, Verdict};

@@ -1,7 +1,5 @@
 //! The messages between the UI and the exercises' Worker.
 
-use std::time::Duration;
-
 use quorate_core::event::Event;
 use quorate_core::sim::Step;
 use quorate_core::time::Time;
@@ -10,12 +8,8 @@ use serde::{Deserialize, Serialize};
 
 use crate::model::pacing;
 
-/// The most actions in a solution.
-pub(super) const STEPS_MAX: usize = 200;
-/// The longest key, value or client name in a solution.
-pub(super) const TEXT_BYTES_MAX: usize = 64;
-/// The most simulated time in a solution.
-pub(super) const DURATION_MAX: Duration = Duration::from_mins(5);
+/// Identifies the sources that decide a replay; see `build.rs`.
+pub(crate) const BUILD: &str = env!("QUORATE_EXERCISE_BUILD");
 
 /// A request to the Worker.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -52,13 +46,8 @@ pub enum Response {
     Ready,
     /// An update of the run on display.
     Pacer(Box<pacing::Response>),
-    /// An exercise has started.
-    Started {
-        /// The time from which the student acts.
-        begin: Time,
-    },
-    /// The verdict on the run on display; `None` withdraws it.
-    Judged(Option<Box<(Submission, Verdict)>>),
+    /// The verdict on the run on display, and the time from which the student acted. `None` withdraws it.
+    Judged(Option<Box<(Submission, Verdict, Time)>>),
     /// The response to [`Request::Grade`].
     Graded(Verdict),
 }
@@ -74,46 +63,31 @@ pub struct Submission {
     pub(crate) hash: u64,
 }
 
-/// The result of judging a submission.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Verdict {
-    /// The invariant is violated with the bug, and not without it.
-    Passed(Evidence),
-    /// The invariant holds.
-    NoViolation,
-    /// A correct cluster would violate the invariant too.
-    AlsoWithoutBug,
-    /// The actions were recorded with another seed.
-    Foreign,
-    /// There is no such exercise.
-    UnknownExercise,
-    /// It exceeds a limit.
-    Oversized,
-    /// It contains this action, which the exercise does not offer.
-    Forbidden(String),
-}
+/// A submission passes if it violates the invariant with the bug, and not without it.
+pub type Verdict = Result<Evidence, Rejection>;
 
-impl Verdict {
-    pub(crate) fn reason(&self) -> String {
-        match self {
-            Self::Passed(evidence) => evidence.sentence.clone(),
-            Self::NoViolation => "These actions do not violate the invariant.".into(),
-            Self::AlsoWithoutBug => {
-                "These actions also violate the invariant without the bug. Use faults that a correct cluster tolerates."
-                    .into()
-            }
-            Self::Foreign => {
-                "These actions were not recorded under this student ID. Solve the exercise under it.".into()
-            }
-            Self::UnknownExercise => "This site has no such exercise. Check the link.".into(),
-            Self::Oversized => format!(
-                "A solution may have at most {STEPS_MAX} actions, {} s of simulated time, and {TEXT_BYTES_MAX} bytes \
-                 in a key or value. Find a shorter one.",
-                DURATION_MAX.as_secs()
-            ),
-            Self::Forbidden(what) => format!("The exercise does not allow {what}. Use only what its menus offer."),
-        }
-    }
+/// The reason why a link or its submission does not pass.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
+#[expect(missing_docs, reason = "the messages describe the variants")]
+pub enum Rejection {
+    #[error("These actions do not violate the invariant.")]
+    NoViolation,
+    #[error("These actions also violate the invariant without the bug. Use faults that a correct cluster tolerates.")]
+    AlsoWithoutBug,
+    #[error("These actions were not recorded under this student ID. Solve the exercise under it.")]
+    Foreign,
+    #[error("This site has no such exercise. Check the link.")]
+    UnknownExercise,
+    #[error("A solution may have at most {0} {1}. Find a shorter one.")]
+    Oversized(usize, String),
+    #[error("The exercise does not allow {0}. Use only what its menus offer.")]
+    Forbidden(String),
+    #[error("There is no link to a solution. Use the link that appears once the exercise is solved.")]
+    NoSolution,
+    #[error("The link was cut off or changed. Copy the whole link again.")]
+    Broken,
+    #[error("The link is from build {0}, and this page is build {BUILD}. Open it on the site that made it.")]
+    OtherBuild(String),
 }
 
 /// A violation, and how it came about.

@@ -80,6 +80,6 @@ impl Replay {
     }
 }
 
-const fn route(event: &Event) -> Option<(&NodeId, &NodeId, MessageKind)> {
+pub(super) const fn route(event: &Event) -> Option<(&NodeId, &NodeId, MessageKind)> {
     if let EventKind::Sent { to, message, .. } = &event.kind { Some((&event.node, to, *message)) } else { None }
 }

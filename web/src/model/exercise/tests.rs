@@ -9,10 +9,9 @@ use quorate_core::sim::{Action, ClientOperation, ConsistencyOptions, MessageFaul
 use quorate_core::time::Time;
 use quorate_core::view::Endpoint;
 
-use super::judge::judge;
-use super::protocol::STEPS_MAX;
+use super::judge::{STEPS_MAX, judge};
 use super::replay::Replay;
-use super::{Exercise, Homework, Request, Response, Submission, Verdict};
+use super::{Exercise, Homework, Rejection, Request, Response, Submission, Verdict};
 use crate::fixture::{key, node};
 use crate::model::fault_tools::Tool;
 use crate::model::{Pacing, faults, pacing};
@@ -23,7 +22,7 @@ struct Student {
     pacing: Pacing,
     /// The narration since the last action.
     story: String,
-    judged: Option<Box<(Submission, Verdict)>>,
+    judged: Option<Box<(Submission, Verdict, Time)>>,
 }
 
 impl Student {
@@ -118,7 +117,7 @@ impl Student {
             serde_json::from_str(include_str!("../../../tests/solutions.json")).expect("valid solutions");
         let (first, retry) = solutions[&self.exercise.id].split_at(1);
         first.iter().chain(retry.iter().cycle().take(8)).find_map(|presses| self.follow(presses));
-        self.judged.map(|judged| *judged)
+        self.judged.map(|judged| (judged.0, judged.1))
     }
 }
 
@@ -127,7 +126,7 @@ fn the_reference_solutions_pass_for_every_student() {
     let students = std::env::var("QUORATE_STUDENTS").map_or(2, |count| count.parse().expect("a number"));
     for (Exercise { id, .. }, number) in Exercise::all().iter().flat_map(|it| (0..students).map(move |n| (it, n))) {
         let verdict = Student::new(id, number).solve().map(|(_, verdict)| verdict);
-        let Some(Verdict::Passed(evidence)) = verdict else { panic!("{id}, student {number}: {verdict:?}") };
+        let Some(Ok(evidence)) = verdict else { panic!("{id}, student {number}: {verdict:?}") };
         let names_both = [", but ", ", and missed"].iter().any(|link| evidence.sentence.contains(link));
         assert!(names_both && evidence.sentence.contains('“'), "{id}: {}", evidence.sentence);
     }
@@ -141,7 +140,7 @@ fn an_empty_solution_fails_and_so_do_waiting_and_requests_without_faults() {
             assert_eq!(student.follow(presses), None, "{id}: {presses}");
             let hash = student.homework.player().world().hash();
             let submission = Submission { hash, ..student.homework.submission().expect("an attempt") };
-            assert_eq!(judge(&submission), Verdict::NoViolation, "{id}: {presses}");
+            assert_eq!(judge(&submission), Err(Rejection::NoViolation), "{id}: {presses}");
         }
     }
 }
@@ -152,9 +151,9 @@ fn wiping_all_disks_fails_and_can_be_undone() {
     for (id, rest) in [("early-ack", "A B C"), ("lost-hint", "A B C D E"), ("empty-replica", read)] {
         let mut student = Student::new(id, 0);
         let verdict = student.follow(&format!("alice writes tea via A; Lose disk {rest}"));
-        assert_eq!(verdict, Some(Verdict::AlsoWithoutBug), "{id}");
+        assert_eq!(verdict, Some(Err(Rejection::AlsoWithoutBug)), "{id}");
         (0..5).for_each(|_| student.send(pacing::Request::Undo));
-        assert!(matches!(student.solve(), Some((_, Verdict::Passed(_)))), "{id}");
+        assert!(matches!(student.solve(), Some((_, Ok(_)))), "{id}");
     }
 }
 
@@ -175,7 +174,8 @@ fn a_changed_submission_fails_with_its_reason() {
     let check = |change: &dyn Fn(&mut Submission), reason: &str| {
         let mut submission = solved.clone();
         change(&mut submission);
-        assert!(judge(&submission).reason().contains(reason), "{reason}");
+        let found = judge(&submission).map_or_else(|rejection| rejection.to_string(), |evidence| evidence.sentence);
+        assert!(found.contains(reason), "{reason}");
     };
     let request = |operation| ConsistencyOptions::default().request("bob".into(), node("A"), operation);
     check(&|_| {}, "Alice’s write of “tea” was acknowledged, but no disk has it.");
@@ -204,4 +204,39 @@ fn a_link_replays_its_run_and_its_messages_are_found_without_the_bug() {
     buggy.events.iter_mut().for_each(|event| event.id.number += 1);
     let [own, other] = [&buggy, &correct].map(|it| it.events.iter().find(|it| is_vote(&it.kind)).expect("a vote").id);
     assert_eq!(correct.counterpart(&buggy, own), Some(other));
+}
+
+#[test]
+fn an_explanation_leads_from_the_faults_to_the_violation_and_omits_other_keys() {
+    for (id, first, between, last) in [
+        ("first-response", "separates C", "All links healed", "returned “milk” (via C)"),
+        ("newest-wins", "separates A", "All links healed", "dropped Alice’s write of “tea”"),
+        ("stale-leader", "separates A", "B became the leader", "returned “milk” (via A)"),
+        ("double-vote", "Link B–C cut", "back: a vote response from A to B", "applied"),
+    ] {
+        let mut student = Student::new(id, 0);
+        if !student.exercise.setting.strong {
+            let read = ClientOperation::Get { key: key("pot") };
+            student.send(pacing::Request::Act(vec![ConsistencyOptions::default().request(
+                "bob".into(),
+                node("A"),
+                read,
+            )]));
+        }
+        let moments = student.solve().expect(id).1.expect(id).moments;
+        let found = [first, between, last, "pot"].map(|text| moments.iter().rposition(|it| it.sentence.contains(text)));
+        assert!(matches!(found, [Some(0), Some(_), Some(end), None] if end + 1 == moments.len()), "{moments:?}");
+    }
+}
+
+#[test]
+fn a_read_that_misses_a_concurrent_write_is_explained() {
+    let mut student = Student::new("first-response", 0);
+    for (presses, is_near) in
+        [("Cut link A C; Pause; alice writes tea via A; bob reads via C; Play", true), ("bob reads via A", false)]
+    {
+        assert_eq!(student.follow(presses), None);
+        let operations = student.homework.player().world().view().operations;
+        assert_eq!(student.exercise.near_miss(&Vec::from_iter(&operations)).is_some(), is_near, "{presses}");
+    }
 }

@@ -8,8 +8,8 @@ use quorate_core::time::Time;
 use yew::Callback;
 
 use crate::components::shortcuts::Shortcut;
-use crate::model::exercise::link::{LinkError, student_id};
-use crate::model::exercise::{Exercise, Request, Response, Submission, Verdict};
+use crate::model::exercise::link::student_id;
+use crate::model::exercise::{Exercise, Rejection, Request, Response, Submission, Verdict};
 use crate::model::syllabus::Kind;
 use crate::model::{Model, Selection, Snapshot, pacing};
 use crate::platform::browser::{self, now_ms, show_address};
@@ -99,7 +99,7 @@ impl Attempt {
                 (attempt.student, attempt.screen) = (Some(submission.student.clone()), Screen::Starting);
                 attempt.send(Request::Replay(submission));
             }
-            Err(LinkError::NoSolution) => {}
+            Err(Rejection::NoSolution) => {}
             Err(error) => attempt.screen = Screen::Failed(error.to_string()),
         }
         attempt
@@ -170,9 +170,8 @@ impl Attempt {
 
     fn receive(&mut self, response: Response) -> bool {
         match response {
-            Response::Started { begin } => self.span.0 = begin,
             Response::Pacer(response) => self.absorb(*response),
-            Response::Judged(Some(judged)) => self.conclude(&judged.0, judged.1),
+            Response::Judged(Some(judged)) => self.conclude(*judged),
             Response::Judged(None) => self.verdict = None,
             Response::Ready | Response::Graded(_) => {}
         }
@@ -197,15 +196,16 @@ impl Attempt {
         }
     }
 
-    fn conclude(&mut self, submission: &Submission, verdict: Verdict) {
-        if matches!(verdict, Verdict::Passed(_)) && !self.is_visitor {
+    fn conclude(&mut self, (submission, verdict, begin): (Submission, Verdict, Time)) {
+        if verdict.is_ok() && !self.is_visitor {
             progress::complete(Kind::Exercise, &submission.exercise);
             if !submission.student.is_empty() {
                 browser::keep(&solution_key(&submission.exercise, &submission.student), &submission.link());
                 show_address(&submission.link());
             }
         }
-        (self.verdict, self.is_copied, self.span.1) = (Some(verdict), false, self.snapshot.model.borrow().playback.now);
+        (self.verdict, self.is_copied) = (Some(verdict), false);
+        self.span = (begin, self.snapshot.model.borrow().playback.now);
     }
 
     /// Handles the stage and the inspector, which is open while something is selected.

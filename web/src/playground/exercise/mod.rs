@@ -14,7 +14,7 @@ use super::frame::{Frame, notice};
 use crate::components::key_listener::on_shortcut_if;
 use crate::components::shortcuts::Shortcut;
 use crate::model::exercise::link::parameter;
-use crate::model::exercise::{Exercise, Verdict};
+use crate::model::exercise::{Exercise, Rejection};
 use crate::platform::browser::{address, focus_on, is_present, on_mouse_press, toggle_theme};
 
 const SCREEN: &str = ".exercise .frame-stage > [tabindex]";
@@ -77,12 +77,12 @@ impl Component for ExercisePage {
 
 /// Returns the name of the state, and the stage, the controls, the sentence and the navigation.
 fn screen(attempt: Option<&Attempt>, theme: u32) -> (&'static str, [Html; 4]) {
-    let Some(attempt) = attempt else { return ("failed", notice("alert", &Verdict::UnknownExercise.reason())) };
+    let Some(attempt) = attempt else { return ("failed", notice("alert", &Rejection::UnknownExercise.to_string())) };
     match (&attempt.screen, &attempt.verdict) {
         (Screen::Failed(reason), _) => ("failed", notice("alert", reason)),
         (Screen::Task, _) => ("briefing", [task::page(attempt), html! {}, task::form(attempt), html! {}]),
         (Screen::Starting, _) => ("starting", notice("status", "Starting the cluster …")),
-        (Screen::Run, Some(Verdict::Passed(evidence))) => ("solved", solved::screen(attempt, evidence)),
+        (Screen::Run, Some(Ok(evidence))) => ("solved", solved::screen(attempt, evidence)),
         (Screen::Run | Screen::Replay, _) => ("running", run::screen(attempt, theme)),
     }
 }

@@ -7,7 +7,6 @@ use super::task;
 use crate::components::shortcuts::Shortcut;
 use crate::components::story;
 use crate::model::Selection;
-use crate::model::exercise::Verdict;
 use crate::model::syllabus::Kind;
 use crate::playground::demo::session;
 
@@ -36,17 +35,18 @@ pub(super) fn screen(attempt: &Attempt, theme: u32) -> [Html; 4] {
         if is_replay { "The replay begins." } else { "Click or tap a node, link, message or client to act." };
     let status = html! {
         <div class="exercise-status" aria-live="polite">
-            if let Some(verdict) = attempt.verdict.as_ref().filter(|_| !is_replay) {
-                <p class="near"><b>{"Not solved: "}</b>{verdict.reason()}</p>
+            if let Some(Err(rejection)) = attempt.verdict.as_ref().filter(|_| !is_replay) {
+                <p class="near"><b>{"Not solved: "}</b>{rejection.to_string()}</p>
             } else {
                 {story::narration(&model, invitation)}
                 if !model.playback.playing { <small>{"Paused"}</small> } else if model.pacing.is_resting && !is_replay { <small>{"Your turn"}</small> }
             }
         </div>
     };
+    let near_miss = exercise.near_miss(&Vec::from_iter(model.operations.values()));
     let goal = html! {
         <div class="exercise-goal">
-            <p><b>{"Goal: "}</b>{&exercise.goal}</p>
+            <p aria-live="polite"><b>{"Goal: "}</b>{&exercise.goal}if let Some(reason) = near_miss { <b>{" Not yet: "}</b>{reason} }</p>
             if *tips > 0 {
                 <div class="tips" tabindex="0" role="log" aria-label="Tips">
                     <ul>for tip in &exercise.tips[..*tips] { <li>{tip}</li> }</ul>
@@ -85,7 +85,7 @@ pub(super) fn exits(attempt: &Attempt) -> Html {
     html! {<>
         if attempt.screen == Screen::Replay {
             {button(attempt, "End replay", "Return to the verdict", || Msg::Replay(false))}
-        } else if attempt.is_visitor || matches!(attempt.verdict, Some(Verdict::Passed(_))) {
+        } else if attempt.is_visitor || matches!(attempt.verdict, Some(Ok(_))) {
             {button(attempt, "Replay", "Watch the run from its start", || Msg::Replay(true))}
         }
         if attempt.is_visitor {

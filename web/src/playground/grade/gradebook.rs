@@ -3,10 +3,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::table::Table;
-use crate::model::exercise::link::{LinkError, parameter, student_id};
-use crate::model::exercise::{Submission, Verdict};
+use crate::model::exercise::link::{parameter, student_id};
+use crate::model::exercise::{Rejection, Submission, Verdict};
 
 const PENDING: &str = "pending";
+const PASSED: &str = "passed";
 
 pub(super) struct Entry {
     pub(super) row: usize,
@@ -25,14 +26,9 @@ impl Entry {
         let fragment = url.split_once('#').unwrap_or_default().1;
         let read = Submission::from_link(fragment);
         let grade = match &read {
-            _ if url.is_empty() => ("missing", "This row has no link to the solution of an exercise.".into()),
             Ok(it) if it.student.is_empty() => ("foreign", "A practice run. Solve it under a student ID.".into()),
             Ok(_) => (PENDING, String::new()),
-            Err(error @ LinkError::NoSolution) => ("missing", error.to_string()),
-            Err(error @ LinkError::Broken) => ("broken", error.to_string()),
-            Err(error @ LinkError::Oversized) => ("oversized", error.to_string()),
-            Err(error @ LinkError::Foreign) => ("foreign", error.to_string()),
-            Err(error @ LinkError::OtherBuild(_)) => ("other build", error.to_string()),
+            Err(rejection) => grade(rejection),
         };
         let [student, exercise] = ["student", "exercise"].map(|name| parameter(fragment, name));
         Self { row, url: url.into(), student, exercise, submission: read.ok(), grade, notes: Vec::new() }
@@ -62,10 +58,8 @@ impl Gradebook {
             entries.extend(row.links.iter().map(|url| Entry::new(index, url)));
             entries.extend(row.links.is_empty().then(|| Entry::new(index, "")));
         }
-        let (id_column, mut first_rows) = (id_column(&table, &entries), BTreeMap::new());
+        let id_column = id_column(&table, &entries);
         for entry in entries.iter_mut().filter(|entry| entry.grade.0 == PENDING) {
-            let first = *first_rows.entry(parameter(&entry.url, "solution")).or_insert(entry.row);
-            entry.notes.extend((first != entry.row).then(|| format!("Same solution as no. {}.", first + 1)));
             if let Some(column) = id_column {
                 entry.check_id(table.rows[entry.row].cells[column].trim());
             }
@@ -80,19 +74,32 @@ impl Gradebook {
 
     /// Records the verdict on the pending submission and its copies. There is none if the replay crashed or hung.
     pub(super) fn record(&mut self, verdict: Option<&Verdict>) {
-        let result = match verdict {
-            Some(Verdict::Passed(_)) => "passed",
-            Some(Verdict::NoViolation | Verdict::AlsoWithoutBug) => "failed",
-            Some(Verdict::Foreign) => "foreign",
-            Some(Verdict::UnknownExercise) => "unknown exercise",
-            Some(Verdict::Oversized) => "oversized",
-            Some(Verdict::Forbidden(_)) => "broken",
-            None => "not graded",
+        let grade = match verdict {
+            Some(Ok(evidence)) => (PASSED, evidence.sentence.clone()),
+            Some(Err(rejection)) => grade(rejection),
+            None => ("not graded", "The replay crashed or timed out. Grade it again.".into()),
         };
-        let reason = verdict.map_or_else(|| "The replay crashed or timed out. Grade it again.".into(), Verdict::reason);
         let graded = self.pending().cloned();
         for entry in self.entries.iter_mut().filter(|entry| entry.grade.0 == PENDING && entry.submission == graded) {
-            entry.grade = (result, reason.clone());
+            entry.grade.clone_from(&grade);
+        }
+        if self.pending().is_none() {
+            self.mark_repeats();
+        }
+    }
+
+    /// Leaves one pass of each student and exercise unmarked: the first, preferring one whose ID was checked.
+    fn mark_repeats(&mut self) {
+        let (mut entries, mut passes) = (Vec::from_iter(&mut self.entries), BTreeMap::new());
+        entries.sort_by_key(|entry| (entry.grade.0 != PASSED, entry.notes.len()));
+        for Entry { row, student, exercise, submission, grade: (result, _), notes, .. } in entries {
+            let key = (id_key(student), &*exercise);
+            match passes.get(&key) {
+                None if *result == PASSED => passes.extend([(key, (*row + 1, &*submission))]),
+                Some((first, _)) if *result == PASSED => notes.push(format!("Repeats the pass of no. {first}.")),
+                Some((first, own)) if **own == *submission => notes.push(format!("Same solution as no. {first}.")),
+                _ => {}
+            }
         }
     }
 
@@ -109,6 +116,19 @@ impl Gradebook {
         }
         csv
     }
+}
+
+fn grade(rejection: &Rejection) -> (&'static str, String) {
+    let result = match rejection {
+        Rejection::NoViolation | Rejection::AlsoWithoutBug => "failed",
+        Rejection::NoSolution => "missing",
+        Rejection::Broken | Rejection::Forbidden(_) => "broken",
+        Rejection::Foreign => "foreign",
+        Rejection::Oversized(..) => "oversized",
+        Rejection::OtherBuild(_) => "other build",
+        Rejection::UnknownExercise => "unknown exercise",
+    };
+    (result, rejection.to_string())
 }
 
 /// Returns the column headed “Student ID”, or else one that agrees with at least half of the IDs in the links.

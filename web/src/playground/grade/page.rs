@@ -10,8 +10,7 @@ use super::gradebook::Gradebook;
 use super::results::{self, Filter};
 use super::table::{self, Table};
 use crate::components::icon;
-use crate::model::exercise::link::BUILD;
-use crate::model::exercise::{Request, Response};
+use crate::model::exercise::{BUILD, Request, Response};
 use crate::platform::browser::{focus_on, save};
 use crate::platform::worker::{HOMEWORK, Link};
 

@@ -38,10 +38,10 @@ impl Table {
         let has_solution = |cell: &String| links::split(cell).1.iter().any(|link| link.contains('&'));
         let link_column = |record: &[String]| record.iter().position(has_solution);
         let (first, column) = records.iter().enumerate().find_map(|(row, record)| Some((row, link_column(record)?)))?;
-        // The header names the column of links. A title has fewer cells, and a student's row may hold a numeric ID.
+        // In doubt, a row is a student's: a header that is listed as missing does less harm than a lost student.
         let is_header = |record: &Vec<String>| {
             record.get(column).is_some_and(|cell| is_filled(cell))
-                && record.iter().filter(|cell| is_filled(cell)).count() * 2 > records[first].len().min(2)
+                && record.iter().any(|cell| is_column_name(cell))
                 && !record.iter().any(|cell| cell.len() > 2 && cell.parse::<u64>().is_ok())
         };
         let body = records.split_off(records[..first].iter().position(is_header).map_or(0, |row| row + 1));
@@ -73,6 +73,12 @@ impl Row {
         links.dedup();
         Self { cells, links }
     }
+}
+
+fn is_column_name(cell: &str) -> bool {
+    let name = cell.to_lowercase().replace(|c: char| !c.is_alphabetic(), "");
+    let usual = ["id", "nr", "student", "nom", "nombre", "email", "timestamp", "link", "url", "exercise", "solution"];
+    usual.contains(&name.as_str()) || name.ends_with("name") || name.contains("studentid")
 }
 
 fn is_filled(cell: &str) -> bool {

@@ -6,7 +6,7 @@ use xxhash_rust::xxh64::xxh64;
 
 use super::gradebook::Gradebook;
 use super::table::Table;
-use crate::model::exercise::{Submission, Verdict};
+use crate::model::exercise::{Evidence, Rejection, Submission};
 
 fn link(student: &str) -> String {
     let (exercise, student) = ("early-ack".into(), student.into());
@@ -28,6 +28,9 @@ fn tables_keep_every_row_and_tie_links_to_ids() {
     for (text, header, first_row, expected) in [
         ("$\n\n$ $", "", "", "pending, pending"),
         ("Ada <$>\nBob: $.", "Column 1", "Ada", "pending, pending"),
+        ("Bob Smith\nAda <$>", "Column 1", "Bob Smith", "missing, pending"),
+        ("Bob,no link\nAda,$", "Column 1/Column 2", "Bob/no link", "missing, pending"),
+        ("Link\n$", "", "", "pending"),
         ("007 $\n008 $\n009 $", "Column 1", "007", "pending, foreign, foreign"),
         ("\"Ada,$\nBob,$", "Column 1", "\"Ada", "pending, pending"),
         ("Bob,008,ill\nAda,7.0,$", "Column 1/Column 2/Column 3", "Bob/008/ill", "missing, pending"),
@@ -45,9 +48,10 @@ fn tables_keep_every_row_and_tie_links_to_ids() {
 
 #[test]
 fn links_survive_mail_and_scanners() {
-    let plain = link("zoë & 李");
+    let plain = link("zoë ~& 李");
     let encoded = utf8_percent_encode(&plain, NON_ALPHANUMERIC).to_string();
     for text in [
+        plain.replace("%20", " ").replace('+', " "),
         format!("[mine]({plain})."),
         format!("<a href=\"{0}\">{0}</a>", plain.replace('&', "&amp;")),
         format!("https://scan.example/?url={encoded}&data=05%7C02"),
@@ -55,6 +59,7 @@ fn links_survive_mail_and_scanners() {
         format!("https://scan.example/v3/__{}__;Iw!!", plain.replace(['#', '%'], "*")),
     ] {
         assert_eq!(read(&text).table.rows[0].links, [plain.as_str()], "{text}");
+        assert_eq!(read(&text).pending().expect("it is intact").student, "zoë ~& 李");
     }
 }
 
@@ -69,7 +74,7 @@ fn only_a_replay_can_fail_a_solution() {
     let future = format!("#exercise=new&student=007&solution={body}{}", hash(&format!("new {body}")));
     let (edited, long) = (good.replacen("=007", "=008", 1), good.clone() + &"A".repeat(20_000));
     let mut book = read(&[future, edited, long, link(""), link("a"), link("b"), good].join("\n"));
-    for verdict in [None, Some(Verdict::UnknownExercise), Some(Verdict::NoViolation)] {
+    for verdict in [None, Some(Err(Rejection::UnknownExercise)), Some(Err(Rejection::NoViolation))] {
         book.record(verdict.as_ref());
     }
     assert_eq!(results(&book), "other build, foreign, oversized, foreign, not graded, unknown exercise, failed");
@@ -83,5 +88,26 @@ fn exported_text_stays_text() {
     }
     for cell in ["1815", "0", "Zoë", "a,\"=b\"\n"] {
         assert_eq!(line(cell), format!("\"{}\"\r\n", cell.replace('"', "\"\"")));
+    }
+}
+
+#[test]
+fn repeats_and_copies_are_marked_but_not_their_original() {
+    let (sentence, without_bug, from, at, moments, trace) = Default::default();
+    let pass = Ok(Evidence { sentence, without_bug, from, at, moments, trace });
+    let own = read("$").pending().cloned().expect("it is intact");
+    let other_exercise = Submission { exercise: "no-fsync".into(), ..own.clone() }.link();
+    let other_solution = Submission { hash: 1, ..own }.link();
+    for (rows, notes) in [
+        (format!("7,$ #{other_exercise} $"), "//Repeats the pass of no. 1."),
+        (format!("7,$\n7,#{other_solution}"), "/Repeats the pass of no. 1."),
+        ("8,$\n7,$".into(), "Same solution as no. 2./"),
+        (",$\n7,$".into(), "ID not checked: its cell is empty or rounded. Repeats the pass of no. 2./"),
+    ] {
+        let mut book = read(&format!("Student ID,Link\n{rows}"));
+        while book.pending().is_some() {
+            book.record(Some(&pass));
+        }
+        assert_eq!(Vec::from_iter(book.entries.iter().map(|entry| entry.notes.join(" "))).join("/"), notes);
     }
 }

@@ -138,18 +138,14 @@ fn of_network(model: &Model, node: &NodeId) -> Vec<Entry> {
 }
 
 fn of_link(model: &Model, a: &NodeId, b: &NodeId) -> Vec<Entry> {
-    let mut entries = vec![
-        Entry::new(Section::Main, "Cut", cut(model, &[(a, b), (b, a)])),
-        Entry::new(Section::Main, "Heal", heal(model, |from, to| from == a && to == b)),
-    ];
-    entries.extend(
-        [(a, b), (b, a)].map(|way| Entry::new(Section::More, format!("Cut {}→{}", way.0, way.1), cut(model, &[way]))),
-    );
-    entries.extend(
-        [Tool::Lossy, Tool::SlowLink].map(|tool| Entry::of_tool(model, Section::More, tool, &[a.clone(), b.clone()])),
-    );
-    entries.extend(heal_all(model, Section::Main));
-    entries
+    let (own, ways) = (heal(model, |from, to| from == a && to == b), [(a, b), (b, a)]);
+    // A partition's border opens one of its links, so the entry must say that it heals no other.
+    let label = if own.len() < model.view.links.len() { format!("Heal {a}–{b}") } else { "Heal".into() };
+    let main = [Entry::new(Section::Main, "Cut", cut(model, &ways)), Entry::new(Section::Main, label, own)];
+    let one_way = ways.map(|way| Entry::new(Section::More, format!("Cut {}→{}", way.0, way.1), cut(model, &[way])));
+    let tools =
+        [Tool::Lossy, Tool::SlowLink].map(|it| Entry::of_tool(model, Section::More, it, &[a.clone(), b.clone()]));
+    [main, one_way, tools].into_iter().flatten().chain(heal_all(model, Section::Main)).collect()
 }
 
 /// The simulator manipulates only messages that are in flight between two nodes.
@@ -214,7 +210,9 @@ mod tests {
             (isolated(), &a, Some(vec![Mend]), "Reconnect, Heal link to B, Heal link to C"),
             (cluster(2).cut(&["A>B", "B>A"]), &a, Some(vec![CutOff]), "Reconnect, Heal link to B"),
             (cluster(3), &link, None, "Cut, Cut A→B, Cut B→A, Lossy, Slow link"),
-            (isolated(), &link, None, "Heal, Heal all, Lossy, Slow link"),
+            (isolated(), &link, None, "Heal A–B, Heal all, Lossy, Slow link"),
+            (isolated(), &link, Some(vec![Mend]), "Heal A–B"),
+            (cluster(3).cut(&["A>B", "B>A"]), &link, Some(vec![Mend]), "Heal"),
             (cluster(3), &bob, None, "Read, Write"),
             (cluster(3), &bob, Some(vec![Read]), "Read"),
         ] {

@@ -78,6 +78,11 @@ fn a_stale_read_has_sets_that_do_not_overlap() {
     for line in ["Bob reads via D: got milk: stale", "R + W ≤ N (1 + 2 ≤ 3): these sets do not overlap."] {
         assert!(words.iter().any(|other| other == line), "{line} in {words:?}");
     }
+    let mut set = Scene::of(&run.model, run.model.playback.now).sets().find(|set| set.needed == 2).expect("W").clone();
+    for line in ["Write set: A and E (W = 2, quorum met).", "Write set: A (W = 2, ended short of its quorum)."] {
+        assert_eq!(super::words::set(&set), line);
+        set.members.pop();
+    }
 }
 
 #[test]

@@ -104,6 +104,7 @@ pub(super) fn set(set: &QuorumSet<'_>) -> String {
     let (name, letter) = set.names();
     let progress = match set.progress {
         Progress::Waiting => "still waiting",
+        Progress::Met if (1..set.needed).contains(&set.members.len()) => "ended short of its quorum",
         Progress::Met => "quorum met",
         Progress::Failed => "failed",
     };
