@@ -16,12 +16,7 @@ use crate::text::{describe, format, narration};
 /// The most faults in an explanation, and the most consequences. The latest are kept.
 const MOMENTS_MAX: usize = 8;
 
-pub(super) fn collect(
-    exercise: &Exercise,
-    steps: &[Step],
-    anomaly: &Anomaly,
-    [buggy, correct]: [&Replay; 2],
-) -> Evidence {
+pub(super) fn collect(exercise: &Exercise, anomaly: &Anomaly, buggy: &Replay, correct: &Replay) -> Evidence {
     let (from, at, operations) = (buggy.begin, buggy.world.now(), buggy.world.view().operations);
     let mut violation = Vec::new();
     let (sentence, subject) = match anomaly {
@@ -53,21 +48,16 @@ pub(super) fn collect(
     let is_relevant = |key| subject.is_none_or(|subject| &subject.key == key);
     let events = buggy.events.iter().filter(|it| it.kind.key().is_none_or(is_relevant)).filter_map(turning_point);
     let responses = operations.iter().filter(|it| is_relevant(&it.key)).filter_map(response);
-    let mut moments = [latest(events.chain(responses).collect()), latest(faults(steps, buggy)), violation].concat();
+    let mut moments = [latest(events.chain(responses).collect()), latest(faults(buggy)), violation].concat();
     moments.retain(|moment| moment.at >= from);
     moments.sort_by_key(|moment| moment.at);
     let is_shown = |event: &&Event| {
         !matches!(event.kind.message(), Some(MessageKind::Exchange | MessageKind::ExchangeAnswer | MessageKind::Seat))
             && traffic::of_event(&event.kind).is_none_or(|kind| exercise.traffic.contains(&kind))
     };
-    Evidence {
-        sentence: format::sentence(&sentence) + ".",
-        without_bug: format!("With the same actions and the right rule, {instead}."),
-        from,
-        at,
-        moments,
-        trace: buggy.events.iter().filter(is_shown).cloned().collect(),
-    }
+    let trace = buggy.events.iter().filter(is_shown).cloned().collect();
+    let without_bug = format!("With the same actions and the right rule, {instead}.");
+    Evidence { sentence: format::sentence(&sentence) + ".", without_bug, from, at, moments, trace }
 }
 
 fn entry_name(content: &ContentView) -> String {
@@ -102,7 +92,7 @@ fn moment(at: Time, node: &NodeId, clause: &str) -> Moment {
 }
 
 /// Describes the student's faults and remedies. Links that were cut or healed together make one moment.
-fn faults(steps: &[Step], replay: &Replay) -> Vec<Moment> {
+fn faults(replay: &Replay) -> Vec<Moment> {
     let cut = |step: &Step| if let Action::Link { cut, .. } = step.action { Some((step.at, cut)) } else { None };
     let describe = |press: &[Step]| {
         let narrated = narration::actions(press, &[]);
@@ -123,7 +113,7 @@ fn faults(steps: &[Step], replay: &Replay) -> Vec<Moment> {
         };
         Some(moment(Time(replay.begin.0 + press[0].at.0), node, &clause))
     };
-    steps.chunk_by(|a, b| cut(a).is_some() && cut(a) == cut(b)).filter_map(describe).collect()
+    replay.steps.chunk_by(|a, b| cut(a).is_some() && cut(a) == cut(b)).filter_map(describe).collect()
 }
 
 fn response(operation: &OperationView) -> Option<Moment> {

@@ -32,7 +32,7 @@ pub(super) fn judge(submission: &Submission) -> Verdict {
             return Err(Rejection::AlsoWithoutBug);
         }
     }
-    Ok(evidence::collect(exercise, &submission.steps, &anomaly, [&buggy, &correct]))
+    Ok(evidence::collect(exercise, &anomaly, &buggy, &correct))
 }
 
 /// Returns the exercise of a submission that is within the limits, and has only actions that the page offers.

@@ -5,7 +5,7 @@ use std::time::Duration;
 use quorate_core::event::{Event, EventId, EventKind, MessageKind};
 use quorate_core::id::NodeId;
 use quorate_core::sim::player::Player;
-use quorate_core::sim::{Action, Setting, World};
+use quorate_core::sim::{Action, Setting, Step, World};
 use quorate_core::time::Time;
 use quorate_core::view::EntryView;
 
@@ -15,6 +15,7 @@ use super::protocol::Submission;
 pub(super) struct Replay {
     pub(super) world: World,
     pub(super) begin: Time,
+    pub(super) steps: Vec<Step>,
     /// The events since `begin`.
     pub(super) events: Vec<Event>,
     /// The first application of each Raft entry, which the trace does not have.
@@ -29,8 +30,8 @@ impl Replay {
         while player.is_fast_forwarding() {
             player.turn(Duration::ZERO, || false);
         }
-        let world = player.world().clone();
-        let mut replay = Self { begin: world.now(), world, events: Vec::new(), applied: Vec::new() };
+        let (world, steps) = (player.world().clone(), submission.steps.clone());
+        let mut replay = Self { begin: world.now(), world, steps, events: Vec::new(), applied: Vec::new() };
         for step in &submission.steps {
             replay.run_until(step.at);
             if let (&Action::Message { sending, fate }, Some(buggy)) = (&step.action, buggy) {

@@ -130,10 +130,7 @@ impl Component for Canvas {
     }
 
     fn rendered(&mut self, context: &Context<Self>, first: bool) {
-        if !first {
-            return;
-        }
-        let Some(canvas) = self.node.cast::<HtmlCanvasElement>() else { return };
+        let Some(canvas) = self.node.cast::<HtmlCanvasElement>().filter(|_| first) else { return };
         let link = context.link().clone();
         let measured = Closure::<dyn FnMut()>::new(move || link.send_message(Msg::Measured));
         if let Ok(observer) = ResizeObserver::new(measured.as_ref().unchecked_ref()) {

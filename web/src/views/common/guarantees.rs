@@ -56,11 +56,7 @@ const fn class(judgement: GuaranteeStatus) -> &'static str {
 
 /// Returns the message that navigates to a finding: its operation or else its key, at its time if known.
 fn target_of(finding: &Finding) -> Option<ViewMsg> {
-    let selection = match (finding.operation, &finding.key) {
-        (Some(operation), _) => Selection::Operation(operation),
-        (None, Some(key)) => Selection::Key(key.clone()),
-        (None, None) => return None,
-    };
+    let selection = finding.operation.map(Selection::Operation).or_else(|| finding.key.clone().map(Selection::Key))?;
     Some(match finding.at {
         Some(at) => ViewMsg::Look(selection, at),
         None => ViewMsg::Inspect(selection),
@@ -84,15 +80,6 @@ fn findings(model: &Model) -> Vec<Finding> {
     Guarantee::ALL.map(untested).into()
 }
 
-/// Returns a finding's severity; higher is worse.
-const fn severity(finding: &Finding) -> u8 {
-    match (finding.judgement, finding.promised) {
-        (GuaranteeStatus::Broken, true) => 2,
-        (GuaranteeStatus::Broken, false) => 1,
-        (GuaranteeStatus::Holds | GuaranteeStatus::Unknown, _) => 0,
-    }
-}
-
 /// Returns the worst finding. Among equals, the most informative guarantee wins.
 fn worst(findings: &[Finding]) -> Option<&Finding> {
     let rank = |finding: &Finding| match finding.guarantee {
@@ -100,6 +87,7 @@ fn worst(findings: &[Finding]) -> Option<&Finding> {
         Guarantee::Linearizable => 1,
         Guarantee::ReadYourWrites | Guarantee::MonotonicReads | Guarantee::Converged | Guarantee::StrongAnswers => 2,
     };
+    let severity = |finding: &Finding| (finding.judgement == GuaranteeStatus::Broken).then_some(finding.promised);
     findings.iter().min_by_key(|finding| (std::cmp::Reverse(severity(finding)), rank(finding)))
 }
 

@@ -164,10 +164,8 @@ pub fn layout(model: &Model) -> History {
 }
 
 fn sentence(model: &Model, operation: &OperationView) -> String {
-    let took = match operation.ended_at {
-        Some(ended) => format!("took {}", format::duration(ended.since(operation.started_at))),
-        None => "still running".into(),
-    };
+    let took = |ended: Time| format!("took {}", format::duration(ended.since(operation.started_at)));
+    let took = operation.ended_at.map_or_else(|| "still running".into(), took);
     let (verb, at) = (format::operation_verb(operation), format::moment(operation.started_at));
     format!("{}: {verb} {} at {at}, {took}: {}", operation.client, operation.key, Verdict::of(model, operation).word())
 }

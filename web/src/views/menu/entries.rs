@@ -114,11 +114,8 @@ fn of_network(model: &Model, node: &NodeId) -> Vec<Entry> {
         let joins = |peer: &NodeId| !is_isolated(peer) || sides.len() == count;
         Entry::new(Section::Main, "Reconnect", heal(model, |a, b| a == node && joins(b)))
     } else {
-        Entry::new(
-            Section::Main,
-            "Isolate",
-            Entry::of_tool(model, Section::Main, Tool::Split, targets(model, node)).actions,
-        )
+        let split = Entry::of_tool(model, Section::Main, Tool::Split, targets(model, node));
+        Entry::new(Section::Main, "Isolate", split.actions)
     }];
     entries.extend(heal_all(model, Section::More));
     for peer in model.view.nodes.iter().map(|peer| &peer.node).filter(|peer| *peer != node) {

@@ -94,9 +94,8 @@ fn draw(metrics: &Metrics, &Chart(title, unit, shown, most): &Chart, markers: &[
     let values = series.iter().flat_map(|(series, _)| series.iter().copied().flatten());
     let greatest = values.fold(0.0, f64::max);
     let most = most.unwrap_or_else(|| ceiling(greatest));
-    let newest = |series: &[Option<f64>]| series.iter().rev().find_map(|value| *value);
     let latest = |series: &[Option<f64>]| {
-        newest(series).map_or_else(|| "–".into(), |value| format!("{}{}", figure(value), unit))
+        series.iter().flatten().next_back().map_or_else(|| "–".into(), |value| figure(*value) + unit)
     };
     let spoken: Vec<_> = series.iter().map(|(series, name)| format!("{name} {} now", latest(series))).collect();
     let label = format!("{}: {}, at most {}{}", title, spoken.join(", "), figure(greatest), unit);

@@ -1,8 +1,6 @@
 //! Compares eventual and strong keys: pairs the requests that a client sent to both at the same time, with their
 //! responses. Pure.
 
-use std::time::Duration;
-
 use quorate_core::event::OperationKind;
 use quorate_core::id::{Key, NodeId};
 use quorate_core::sim::{Action, ClientOperation, RequestOptions, Schedule, Setting, Step, StrongOperation, node_name};
@@ -15,7 +13,7 @@ use crate::model::{Model, outcome};
 use crate::text::format;
 
 /// Maximum difference between the start times of a pair.
-const TOGETHER: Duration = Duration::from_millis(1);
+const TOGETHER_NS: u64 = 1_000_000;
 /// Number of most recent pairs to show.
 const PAIRS_MAX: usize = 6;
 
@@ -55,8 +53,7 @@ pub fn pairs(model: &Model) -> Vec<Pair> {
     let is_same = |eventual: &OperationView, strong: &OperationView| {
         (&eventual.client, &eventual.node, &eventual.key, eventual.operation)
             == (&strong.client, &strong.node, &strong.key, strong.operation)
-            && strong.started_at.since(eventual.started_at).max(eventual.started_at.since(strong.started_at))
-                <= TOGETHER
+            && strong.started_at.0.abs_diff(eventual.started_at.0) <= TOGETHER_NS
     };
     let (strong, eventual): (Vec<_>, Vec<_>) = model.operations.values().partition(|operation| operation.is_strong);
     let pair = |eventual: &&OperationView| {

@@ -39,19 +39,14 @@ pub(super) fn named(model: &Model, layout: &Layout, shares: &Shares<'_>) -> Vec<
         let largest = shares.largest().map(|(node, _)| node);
         wanted.push(model.view.nodes.iter().position(|node| Some(&node.node) == largest).unwrap_or(0));
     }
-    let mut sides: [Vec<(f64, usize)>; 2] = Default::default();
-    for node in wanted {
-        let Some(place) = layout.nodes.get(node) else { continue };
-        let side = &mut sides[usize::from(place.x < layout.center.x - 0.5)];
-        if (side.len() as f64) < most {
-            side.push((place.y, node));
-        }
-    }
+    let places = wanted.into_iter().filter_map(|node| Some((*layout.nodes.get(node)?, node)));
+    let (left, right): (Vec<_>, _) = places.partition(|(place, _)| place.x < layout.center.x - 0.5);
     let aside = layout.outer + BARS_DEPTH + disc_radius(layout);
     let mut named = Vec::new();
-    for (side, x) in sides.iter_mut().zip([layout.center.x + aside, layout.center.x - aside]) {
-        side.sort_by(|(one, _), (other, _)| one.total_cmp(other));
-        let ideal: Vec<_> = side.iter().map(|(y, _)| *y).collect();
+    for (mut side, x) in [(right, layout.center.x + aside), (left, layout.center.x - aside)] {
+        side.truncate(most as usize);
+        side.sort_by(|(one, _), (other, _)| one.y.total_cmp(&other.y));
+        let ideal: Vec<_> = side.iter().map(|(place, _)| place.y).collect();
         named.extend(side.iter().zip(spread(ideal, row, from, to)).map(|((_, node), y)| (*node, Point::new(x, y))));
     }
     named

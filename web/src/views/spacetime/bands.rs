@@ -2,7 +2,6 @@
 
 use std::collections::BTreeSet;
 
-use quorate_core::id::NodeId;
 use quorate_core::time::Time;
 use quorate_core::view::LinkView;
 
@@ -49,17 +48,13 @@ fn cuts(model: &Model, lanes: &Lanes) -> Vec<(Fault, Time, Option<Time>)> {
 
 fn band(list: &mut DrawList, scene: &Scene<'_>, fault: &Fault, since: Time, until: Option<Time>) {
     let Scene { lanes, cast, .. } = scene;
-    let unreachable: Vec<NodeId> = match fault {
-        Fault::Link { to, .. } => vec![to.clone()],
+    let (unreachable, sender) = match fault {
+        Fault::Link { from, to, both_ways, .. } => (vec![to], cast.node(from).filter(|_| !both_ways)),
         Fault::Partition { groups, .. } => {
             let largest = groups.iter().rev().max_by_key(|group| group.len());
-            groups.iter().filter(|group| Some(*group) != largest).flatten().cloned().collect()
+            (groups.iter().filter(|group| Some(*group) != largest).flatten().collect(), None)
         }
         Fault::Down { .. } | Fault::Machine { .. } => return,
-    };
-    let sender = match fault {
-        Fault::Link { from, both_ways: false, .. } => cast.node(from),
-        _ => None,
     };
     for (index, lane) in unreachable.iter().filter_map(|node| cast.own(node)).enumerate() {
         let half = (lanes.pitch() * 0.29).min(10.0);

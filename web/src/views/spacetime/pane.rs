@@ -146,16 +146,13 @@ impl LanesPane {
             if self.dragged {
                 self.drag = Some((began, at));
                 let share = (lanes.along_of(last) - lanes.along_of(at)) / lanes.length().max(1.0);
-                drop(model);
                 change(context, Change::Pan(share));
             }
             return;
         }
         // Only a mouse can hover.
         let found = (event.pointer_type() == "mouse").then(|| spacetime::under(&model, &lanes, at)).flatten();
-        let is_new = found != model.camera.focus;
-        drop(model);
-        if is_new {
+        if found != model.camera.focus {
             change(context, Change::Focus(found));
         }
     }
@@ -183,16 +180,13 @@ impl LanesPane {
     }
 
     fn wheel(&self, context: &Context<Self>, event: &WheelEvent) {
-        let wanted = {
-            let model = context.props().snapshot.model.borrow();
-            let lanes = self.lanes(&model);
-            let share = lanes.share_at(lanes.along_of(place(event)));
-            match (event.delta_x(), event.delta_y()) {
-                (across, along) if across.abs() > along.abs() || event.shift_key() => {
-                    Change::Pan((across + along) / lanes.length().max(1.0))
-                }
-                (_, along) => Change::Zoom(ZOOM_STEP.powf(-along / 100.0), share),
+        let lanes = self.lanes(&context.props().snapshot.model.borrow());
+        let share = lanes.share_at(lanes.along_of(place(event)));
+        let wanted = match (event.delta_x(), event.delta_y()) {
+            (across, along) if across.abs() > along.abs() || event.shift_key() => {
+                Change::Pan((across + along) / lanes.length().max(1.0))
             }
+            (_, along) => Change::Zoom(ZOOM_STEP.powf(-along / 100.0), share),
         };
         change(context, wanted);
     }

@@ -45,15 +45,11 @@ impl<'a> LaneMap<'a> {
     pub fn new(model: &'a Model) -> Self {
         let all = &model.view.nodes;
         let own = own_lanes(model);
-        let mut lane = 0.0;
-        let mut next = || {
-            lane += 1.0;
-            lane - 1.0
-        };
-        let mut clients: HashMap<_, _> = model.clients().iter().take(1).map(|name| (*name, next())).collect();
-        let nodes = own.iter().filter_map(|place| all.get(*place)).map(|node| (node.node.as_str(), next())).collect();
-        let others = (all.len() > own.len()).then(|| (next(), all.len() - own.len()));
-        clients.extend(model.clients().iter().skip(1).map(|name| (*name, next())));
+        let mut lanes = (0_u32..).map(f64::from);
+        let mut clients: HashMap<_, _> = model.clients().iter().copied().take(1).zip(&mut lanes).collect();
+        let nodes = own.iter().map(|place| all[*place].node.as_str()).zip(&mut lanes).collect();
+        let others = if all.len() > own.len() { lanes.next().map(|lane| (lane, all.len() - own.len())) } else { None };
+        clients.extend(model.clients().iter().copied().skip(1).zip(lanes));
         Self { clients, nodes, others }
     }
 
