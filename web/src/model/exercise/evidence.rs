@@ -84,6 +84,7 @@ fn outcome(operation: &OperationView) -> String {
 
 fn latest(mut moments: Vec<Moment>) -> Vec<Moment> {
     moments.sort_by_key(|moment| moment.at);
+    moments.dedup();
     moments.split_off(moments.len().saturating_sub(MOMENTS_MAX))
 }
 

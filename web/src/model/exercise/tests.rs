@@ -224,6 +224,7 @@ fn an_explanation_leads_from_the_faults_to_the_violation_and_omits_other_keys() 
             )]));
         }
         let moments = student.solve().expect(id).1.expect(id).moments;
+        assert!(moments.windows(2).all(|pair| pair[0] != pair[1]), "{moments:?}");
         let found = [first, between, last, "pot"].map(|text| moments.iter().rposition(|it| it.sentence.contains(text)));
         assert!(matches!(found, [Some(0), Some(_), Some(end), None] if end + 1 == moments.len()), "{moments:?}");
     }
