@@ -20,6 +20,7 @@ use super::menu::{self, Menu};
 use crate::model::annotations::{Edit, Handle};
 use crate::model::clients::CLIENTS;
 use crate::model::{Model, Selection};
+use crate::platform::browser::is_present;
 use crate::render::draw_list::Point;
 
 /// The distance in pixels from which a press of the mouse becomes a drag, which marks nodes.
@@ -149,7 +150,8 @@ impl Component for Stage {
     }
 
     fn rendered(&mut self, _: &Context<Self>, _: bool) {
-        if self.has_focus.take() && self.menu.is_none() {
+        // A busy page postpones this call, and the user may have moved on to another control.
+        if self.has_focus.take() && self.menu.is_none() && !is_present("body :focus:not(.spot)") {
             drop(self.element(".spot[tabindex='0']").map(|stop| stop.focus()));
         }
     }
