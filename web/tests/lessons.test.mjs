@@ -69,8 +69,8 @@ const tap = (page, name) => page.locator(".frame-controls").getByRole("button", 
 
 /** Taps a slider at this share of its length. */
 async function slide(page, label, share) {
-  const { width, height } = await page.getByLabel(label).boundingBox();
-  await page.getByLabel(label).tap({ position: { x: width * share, y: height / 2 } });
+  const { width, height } = await page.getByRole("slider", { name: label }).boundingBox();
+  await page.getByRole("slider", { name: label }).tap({ position: { x: width * share, y: height / 2 } });
 }
 
 const SPLIT = [[touch, "Node A", "Partition with B"], [pass, 8]];
@@ -207,7 +207,7 @@ describe("a learner", () => {
       await page.getByRole("button", { name: "Next lesson" }).click();
       await lesson(page).locator("h2", { hasText: "tolerate two failures" }).waitFor();
       await page.getByLabel("replicas N").fill("5");
-      await page.getByLabel("read R").fill("3");
+      await page.getByRole("slider", { name: "read R" }).fill("3");
       await page.getByLabel("write W").fill("3");
       await page.getByRole("button", { name: "Try this" }).click();
       await solved(page).waitFor();

@@ -45,8 +45,11 @@ async function realTime(page) {
 const isDrawn = (page) =>
   page.waitForFunction(() => {
     const canvas = document.querySelector(".stage canvas");
-    if (!canvas?.width) return false;
-    const { data } = canvas.getContext("2d").getImageData(0, 0, canvas.width, canvas.height);
+    if (!canvas?.width || !canvas.height) return false;
+    // The browser warns if one canvas is read repeatedly.
+    const copy = new OffscreenCanvas(canvas.width, canvas.height).getContext("2d");
+    copy.drawImage(canvas, 0, 0);
+    const { data } = copy.getImageData(0, 0, canvas.width, canvas.height);
     return data.some((value) => value !== 0);
   });
 
