@@ -202,7 +202,7 @@ describe("a teacher's own demo", () => {
         await page.emulateMedia({ media: "print" });
         await solution.waitFor();
         assert.equal(await page.evaluate(() => getComputedStyle(document.body).backgroundColor), "rgb(255, 255, 255)");
-        assert.equal(String(await page.pdf()).match(/\/Type \/Page\b/g).length, 3);
+        assert.equal(String(await page.pdf()).match(/\/Type \/Page\b/g).length, 4, "the essay’s three rows take two pages");
       },
       host(example.replace("milk", "<img>")),
     ));
