@@ -102,15 +102,23 @@ test("a message is delayed and dropped, a link is cut and healed, and marked nod
     await touch(page, "Link B–C", "Heal");
     await request(page, "alice", "Write");
     const message = page.locator('.spot[data-spot^="Message"]:not([data-spot*="alice"])').first();
-    while (!(await message.count())) {
-      await page.keyboard.press("ArrowRight");
-      await page.evaluate(() => new Promise(requestAnimationFrame));
+    const transport = (name) => page.locator(`button.play[aria-label="${name}"]`);
+    // Play in short bursts until a message is in flight. Unlike a step, a pause shows when it has taken effect.
+    for (;;) {
+      await transport("Play").click();
+      await transport("Pause").click();
+      await transport("Play").waitFor();
+      if (await page.evaluate(() => new Promise(requestAnimationFrame)).then(() => message.count())) {
+        await message.press("Enter");
+        await page.getByRole("menuitem", { name: "Inspect" }).waitFor();
+        if (await page.getByRole("menuitem", { name: "Delay" }).count()) break;
+        await dismiss(page);
+      }
     }
-    for (const entry of ["Delay", "Drop"]) {
-      await message.press("Enter");
-      if (entry === "Drop") await page.getByRole("menuitem", { name: "Release" }).waitFor();
-      await choose(page, entry);
-    }
+    await choose(page, "Delay");
+    await message.press("Enter");
+    await page.getByRole("menuitem", { name: "Release" }).waitFor();
+    await choose(page, "Drop");
     await page.locator(".narration", { hasText: /drop|lost/ }).waitFor();
     await press(page, "Node D");
     await dismiss(page);
