@@ -1,7 +1,7 @@
 //! The built-in demos.
 
 use super::file::Demo;
-use crate::model::syllabus::DEMOS;
+use crate::model::syllabus::{self, DEMOS, Kind};
 
 /// The id and the file of each built-in demo, in the order of a course.
 pub const FILES: [(&str, &str); DEMOS.len()] = DEMOS;
@@ -15,8 +15,8 @@ pub fn find(id: &str) -> Option<&'static str> {
 /// Returns the built-in demo that follows this one, with its id.
 #[must_use]
 pub fn after(id: &str) -> Option<(&'static str, Demo)> {
-    let (next, text) = FILES.iter().skip_while(|(name, _)| *name != id).nth(1)?;
-    Some((next, Demo::read(text).ok()?))
+    let next = syllabus::after(Kind::Demo, id)?;
+    Some((next, Demo::read(find(next)?).ok()?))
 }
 
 #[cfg(test)]
