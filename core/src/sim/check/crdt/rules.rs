@@ -107,6 +107,16 @@ impl<'a> History<'a> {
         other.removes(item) && is_covered && may_have_seen
     }
 
+    /// Returns true if an item may have been expired for a change at `at`, and still be live by the reader's clock. A
+    /// change removes only live items, and expiry only hides.
+    fn may_outlive_removal(&self, write: &Write, item: &Item, at: Time) -> bool {
+        let is_between = |expiry: Time| expiry <= at + self.skew() && self.reading.now < expiry + self.skew();
+        self.allows(Exemption::ClockSkew)
+            && self
+                .effective()
+                .any(|ttl| ttl.earliest_expiry().is_some_and(is_between) && self.may_apply(ttl, write, item))
+    }
+
     fn is_removed(&self, write: &'a Write, item: &Item) -> bool {
         let Some(own) = &write.acknowledgement else { return false };
         let dots = (0..write.entries().max(1)).map(|index| Dot { counter: own.dot.counter + index, ..own.dot });
@@ -121,6 +131,7 @@ impl<'a> History<'a> {
             }
             // A plain write that gets a second dot has seen more than it has reset.
             Some(_) if is_increment && other.change().is_none() && self.are_dots_ambiguous(write, other) => false,
+            Some(theirs) if other.change().is_some() && self.may_outlive_removal(write, item, theirs.at) => false,
             // Combined changes that got new dots all report the same one.
             Some(theirs) => own.dot != theirs.dot && theirs.replaced.covers(own.dot),
             None => false,
