@@ -10,7 +10,7 @@ use bytes::Bytes;
 use crate::broadcast::{Broadcast, BroadcastError, QueryId, QueryRequest, RefusedError};
 use crate::causality::{Content, Dot, DotRange, GcWatermark, SiblingSet, VersionVector};
 use crate::cluster_version::ClusterVersion;
-use crate::config::ClusterConfig;
+use crate::config::{ClusterConfig, Replication};
 use crate::hash::{Position, Slice};
 use crate::id::{ActorId, NodeId, RaftMemberId};
 use crate::layout::{
@@ -248,6 +248,15 @@ impl Layout {
 
 #[doc(hidden)]
 impl History {
+    pub fn advance(
+        &mut self,
+        _: Replication,
+        awaited: impl Fn(&NodeId) -> bool,
+        gone: impl Fn(&NodeId, ActorId) -> bool,
+    ) -> bool {
+        self.advance_slices(awaited, gone)
+    }
+
     pub fn follow(&mut self, layout: Layout, cluster: &ClusterConfig) {
         self.append(layout, cluster);
     }
@@ -274,6 +283,10 @@ impl Acceptor {
 
 #[doc(hidden)]
 impl Rings {
+    pub fn owners_before(&self, node: &NodeId, store: ActorId, at: Position) -> Option<&[NodeId]> {
+        Some(self.layout_before(node, store, at)?.ring.preference_list(at).primaries())
+    }
+
     pub fn giving(&self, slice: Slice, to: &NodeId, is_synced: bool) -> &Active {
         self.source_layout(slice, to, is_synced)
     }

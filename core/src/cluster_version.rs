@@ -36,8 +36,12 @@ impl ClusterVersion {
     pub const PROPOSALS: Self = Self(12);
     /// CRDTs have generations, so that expiry only hides values, and a TTL extension that an owner missed still counts.
     pub const GENERATIONS: Self = Self(13);
+    /// The layout can change the replication factor and the quorums.
+    pub const REPLICATION: Self = Self(14);
+    /// Stores keep an index of their keys, which sorted listings read.
+    pub const KEY_INDEX: Self = Self(15);
     /// The highest version that this release supports.
-    pub const NEWEST: Self = Self::GENERATIONS;
+    pub const NEWEST: Self = Self::KEY_INDEX;
 
     /// Creates a cluster version from its number.
     #[must_use]

@@ -16,9 +16,8 @@ use crate::id::{ClusterName, Key, Zone};
 use crate::limits;
 use crate::planted::{Planted, PlantedBug};
 
-/// The replication factor and quorum sizes. They are cluster-wide and fixed at bootstrap; a joining node with other
-/// values is rejected.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+/// The replication factor and quorum sizes. They are cluster-wide: set at bootstrap, and changed through the layout.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Replication {
     /// Replicas of each key (N).
     pub n: NonZeroU8,
@@ -94,6 +93,29 @@ impl Replication {
             }
             _ => Err(error),
         }
+    }
+
+    /// Returns `true` if every read quorum intersects every write quorum: R + W > N.
+    #[must_use]
+    pub const fn quorums_overlap(self) -> bool {
+        self.r.get().saturating_add(self.w.get()) > self.n.get()
+    }
+
+    /// Returns the numbers in effect with this many owners: none exceeds it.
+    #[must_use]
+    pub fn among(self, owners: usize) -> Self {
+        let most = NonZeroU8::new(u8::try_from(owners).unwrap_or(u8::MAX)).unwrap_or(NonZeroU8::MIN);
+        Self { n: self.n.min(most), r: self.r.min(most), w: self.w.min(most) }
+    }
+
+    pub(crate) fn is_valid(self) -> bool {
+        Self::new(self.n.get(), self.r.get(), self.w.get()).is_ok()
+    }
+}
+
+impl fmt::Display for Replication {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "N={} R={} W={}", self.n, self.r, self.w)
     }
 }
 

@@ -167,6 +167,14 @@ pub const CUT_LEAVES_MAX: usize = 4_096;
 pub const CORRUPTION_REPAIRS_MAX: usize = 64;
 /// Most key listings in flight per shard; further ones are rejected as overloaded. Each holds a page from every owner.
 pub const LISTINGS_MAX: usize = 16;
+/// Most sorted listings in flight per node; further ones wait. Each may have a page in flight for every slice.
+pub const SORTED_LISTINGS_MAX: usize = 8;
+/// Most keys that an owner returns for one index scan of a slice.
+pub const INDEX_RUN_ROWS_MAX: u32 = 64;
+/// Most bytes of those keys (a single key may exceed it).
+pub const INDEX_RUN_BYTES_MAX: u32 = 16 * 1_024;
+/// Most keys with a prefix that an owner looks up in its index of a slice. With more, it scans the slice.
+pub const NARROW_PREFIX_ROWS_MAX: u32 = 256;
 /// Most parts of a slice, each with different owners, in one list request. The page ends after this many.
 pub const LIST_PARTS_MAX: usize = 256;
 /// Most rows that one owner reads for one list response to a client (a single page may exceed it).
@@ -175,6 +183,8 @@ pub const LIST_ROWS_MAX: u32 = 10_000;
 pub const LIST_BYTES_MAX: u32 = 8 * 1_024 * 1_024;
 /// The time after which a list response fetches no further page.
 pub const LIST_TIME_MAX: Duration = Duration::from_millis(250);
+/// The same for a sorted listing, which needs three round trips for a full response.
+pub const SORTED_TIME_MAX: Duration = Duration::from_secs(1);
 /// Most conditions and steps of one transaction on strong keys.
 pub const TRANSACTION_KEYS_MAX: usize = 128;
 /// Most bytes of keys and values in one transaction: a value of the default maximum size, its key, and some headroom.

@@ -1,14 +1,20 @@
-//! Paginated key listing for clients, in ring order. A key's position depends only on the key, so the last position
-//! scanned is a cursor that is valid on every node and under any layout.
+//! Paginated key listing for clients, in ring order or in key order. The last position or key scanned is a cursor that
+//! is valid on every node and under any layout.
 //!
 //! Each page is an ordinary quorum read, and no state is kept between pages. A key that exists throughout the listing
 //! is returned exactly once; a key that is created or deleted meanwhile is returned at most once.
+
+mod range;
+mod sorted;
 
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
 use core::time::Duration;
 
+pub use self::range::{KeyRange, key_cursor_text, parse_key_cursor};
+pub(crate) use self::sorted::Scope;
+pub use self::sorted::{SortedRequest, SortedWalk};
 use crate::causality::SiblingSet;
 use crate::hash::{Position, Slice};
 use crate::id::{Key, NodeId};
@@ -82,7 +88,10 @@ pub enum ListError {
     #[error("too many listings in flight on this node: retry with backoff")]
     Overloaded,
     /// An older release may still be running in the cluster.
-    #[error("keys can be listed once all nodes run this release: `quorate upgrade status` shows which do not")]
+    #[error(
+        "this listing needs a higher cluster version: once `quorate upgrade status` shows this release on all nodes, run \
+         `quorate upgrade finish`"
+    )]
     UpgradeUnfinished,
     /// Too few owners of the next keys responded.
     #[error("too few owners of the next keys are available: have {able}, need {needed}{}", format_missing(missing))]

@@ -33,6 +33,7 @@ pub use anti_entropy::{
     AntiEntropyMessage, AntiEntropyRequest, AntiEntropyResponse, Difference, Entry, Listing, NodeDigests,
 };
 pub use lane::Lane;
+pub(crate) use listing::IndexRun;
 pub use listing::{ListFilter, ListMessage, ListPart, ListResponse, Listed};
 pub use strong::{SnapshotPage, StrongMessage, StrongReplicaState};
 

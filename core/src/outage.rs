@@ -9,7 +9,7 @@ pub use crate::aliases::outage::*;
 use crate::config::Replication;
 use crate::hash::{Position, Slice};
 use crate::id::NodeId;
-use crate::layout::Rings;
+use crate::layout::{Active, Rings};
 use crate::ring::PositionRange;
 use crate::sorted::SortedSet;
 
@@ -80,9 +80,19 @@ impl ByAvailability {
 }
 
 impl Outage {
-    /// Computes the availability of every range under the cluster's default quorums.
+    /// Computes the availability of every range under the default quorums of each layout.
+    #[must_use]
+    pub fn current(rings: &Rings, is_down: impl Fn(&NodeId) -> bool) -> Self {
+        Self::classify(rings, None, is_down)
+    }
+
+    /// Computes the availability of every range under the given quorums.
     #[must_use]
     pub fn of(rings: &Rings, replication: Replication, is_down: impl Fn(&NodeId) -> bool) -> Self {
+        Self::classify(rings, Some(replication), is_down)
+    }
+
+    fn classify(rings: &Rings, replication: Option<Replication>, is_down: impl Fn(&NodeId) -> bool) -> Self {
         let owners = rings.layout().owners();
         let live = owners.filter(|owner| !is_down(owner)).count();
         if rings.is_all_settled() && live == rings.layout().len() {
@@ -184,7 +194,8 @@ impl AvailabilityRange {
 
 struct Classifier<'a, F> {
     rings: &'a Rings,
-    replication: Replication,
+    /// The quorums for all layouts, instead of their own.
+    replication: Option<Replication>,
     /// The number of live owners under the newest layout.
     live: usize,
     is_down: &'a F,
@@ -200,14 +211,17 @@ impl<F: Fn(&NodeId) -> bool> Classifier<'_, F> {
         let counted_by = coordinators.iter().find(|owner| !(self.is_down)(owner)).cloned();
         let (mut reads, mut writes) = (Availability::Nobody, Availability::Nobody);
         if counted_by.is_some() {
-            let Replication { r, w, .. } = self.replication;
-            let under = rings.writing(at.slice()).iter().map(|active| active.ring.preference_list(at).primaries());
+            let quorums = |active: &Active| self.replication.unwrap_or_else(|| active.replication());
+            let (reading, writing) = (rings.reading(at.slice()), rings.writing(at.slice()));
+            let under = writing.iter().map(|active| active.ring.preference_list(at).primaries());
             let live: SortedSet<&NodeId> = under.clone().flatten().filter(|owner| !(self.is_down)(owner)).collect();
             let fallbacks = self.live - live.iter().filter(|owner| rings.layout().is_owner(owner)).count();
-            let read = rings.reading(at.slice()).ring.preference_list(at).primaries();
-            reads = self.quorum(read, r.get(), |_| fallbacks);
+            let read = reading.ring.preference_list(at).primaries();
+            reads = self.quorum(read, quorums(reading).r.get(), |_| fallbacks);
             // Owners under the other layouts can act as fallback nodes too.
-            let written = under.map(|owners| self.quorum(owners, w.get(), |own| fallbacks + live.len() - own));
+            let written = under.zip(writing).map(|(owners, active)| {
+                self.quorum(owners, quorums(active).w.get(), |own| fallbacks + live.len() - own)
+            });
             writes = if read.iter().all(self.is_down) { Availability::Nobody } else { written.fold(reads, Ord::max) };
         }
         AvailabilityRange { span: range, reads, writes, counted_by }

@@ -178,18 +178,23 @@ impl Request {
     /// # Errors
     /// Returns a [`RequestError`] of a kind that changes no state.
     pub fn validate(&self, replicas: u8, value_bytes_max: usize) -> Result<(), RequestError> {
+        self.validate_within(replicas, replicas, value_bytes_max)
+    }
+
+    /// Like [`Self::validate`], with a separate bound for the primary quorum.
+    pub(crate) fn validate_within(&self, votes: u8, primaries: u8, value_bytes_max: usize) -> Result<(), RequestError> {
         let write = self.kind() != OperationKind::Get;
-        let check = |parameter: &str, given: u8| {
+        let check = |parameter: &str, given: u8, replicas: u8| {
             if given == 0 || given > replicas {
                 return Err(RequestError::InvalidQuorum { parameter: parameter.into(), given, max: replicas });
             }
             Ok(())
         };
         if let Some(Quorum::Count(count)) = self.quorum {
-            check(if write { "w" } else { "r" }, count)?;
+            check(if write { "w" } else { "r" }, count, votes)?;
         }
         if let Some(count) = self.primaries {
-            check(if write { "pw" } else { "pr" }, count)?;
+            check(if write { "pw" } else { "pr" }, count, primaries)?;
         }
         if let Some(timeout) = self.timeout
             && (timeout.is_zero() || timeout > limits::TIMEOUT_MAX)

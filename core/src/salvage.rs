@@ -13,6 +13,9 @@ pub const STRONG_ROWS: &[u8] = b"strong/";
 pub const LOG_ROWS: &[u8] = b"strong/log/";
 /// The prefixes of the indexes over the objects in [`Space::Meta`].
 const INDEX_ROWS: [&[u8]; 2] = [b"shard/deleted/", b"shard/ending/"];
+/// The prefix of the key index in [`Space::Meta`], with the marks of its progress. It can be dropped, but only as a
+/// whole: the shards then rebuild it.
+pub const KEY_INDEX_ROWS: &[u8] = b"shard/keys/";
 /// The prefix of the dot leases in [`Space::Meta`].
 const LEASE_ROWS: &[u8] = b"shard/lease/";
 
@@ -86,6 +89,7 @@ impl Recovery {
         let is_index = INDEX_ROWS.iter().any(|prefix| key.starts_with(prefix));
         match (space, self) {
             (Space::Tree, _) => false,
+            (Space::Meta, _) if key.starts_with(KEY_INDEX_ROWS) => false,
             (Space::Objects | Space::Hints, _) | (_, Self::Alone) => true,
             (Space::Strong, _) => self != Self::AsNewNode,
             (Space::Meta, Self::AsNewNode) => is_index,

@@ -7,9 +7,10 @@ use core::num::NonZeroU16;
 
 use serde::{Deserialize, Serialize};
 
+use super::terms::ReplicationTerms;
 use super::{Exclusion, ExclusionReason, Group, Layout, Role};
 use crate::cluster_version::ClusterVersion;
-use crate::config::{ClusterConfig, ConfigError, Strategies, Strategy};
+use crate::config::{ClusterConfig, ConfigError, Replication, Strategies, Strategy};
 use crate::id::{ActorId, NodeId, Zone};
 use crate::limits;
 use crate::ring::Place;
@@ -74,6 +75,28 @@ pub enum Change {
     Group(Group),
 }
 
+/// Everything that one layout version changes.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct ChangeSet {
+    /// The changes, applied in order.
+    pub changes: Vec<Change>,
+    /// The new N, R and W; `None` keeps them. Needs [`ClusterVersion::REPLICATION`].
+    pub replication: Option<Replication>,
+}
+
+impl From<Vec<Change>> for ChangeSet {
+    fn from(changes: Vec<Change>) -> Self {
+        Self { changes, replication: None }
+    }
+}
+
+impl From<Replication> for ChangeSet {
+    fn from(replication: Replication) -> Self {
+        Self { changes: Vec::new(), replication: Some(replication) }
+    }
+}
+
 /// The reason why a layout change was rejected. Nothing was changed.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ChangeError {
@@ -119,7 +142,7 @@ pub enum ChangeError {
         /// The number of owners.
         owners: usize,
     },
-    /// The change removes an owner, and its rebalancing needs nodes that are down.
+    /// The change removes an owner or changes the replication, and its rebalancing needs nodes that are down.
     #[error(
         "this change could not complete without {}: too few replicas of some keys are reachable. Nothing was changed. \
          Start the nodes that are down and retry; if they are permanently lost, run `{remedy}`",
@@ -159,7 +182,7 @@ pub enum ChangeError {
         /// The current cluster version.
         level: ClusterVersion,
     },
-    /// The resulting strategies are invalid.
+    /// The resulting strategies or replication are invalid.
     #[error(transparent)]
     Strategies(ConfigError),
     /// This node has not joined a cluster.
@@ -195,15 +218,24 @@ impl Layout {
     /// # Errors
     /// Returns [`ChangeError`] if a change is invalid or the changes have no effect.
     pub fn with(&self, changes: &[Change], cluster: &ClusterConfig) -> Result<Self, ChangeError> {
+        self.with_all(&changes.to_vec().into(), cluster)
+    }
+
+    /// Like [`Self::with`], for changes that may include the replication.
+    ///
+    /// # Errors
+    /// Returns [`ChangeError`] if a change is invalid or the changes have no effect.
+    pub fn with_all(&self, set: &ChangeSet, cluster: &ClusterConfig) -> Result<Self, ChangeError> {
         let mut next = self.clone();
-        changes.iter().try_for_each(|change| next.apply_change(change, cluster))?;
+        set.changes.iter().try_for_each(|change| next.apply_change(change, cluster))?;
+        set.replication.into_iter().try_for_each(|replication| next.set_replication(replication, cluster))?;
         next.into_successor_of(self, cluster)
     }
 
-    /// Returns the next version, with the owners of an earlier one.
+    /// Returns the next version, with the owners and the replication of an earlier one.
     ///
     /// # Errors
-    /// Returns [`ChangeError::Nothing`] if those are the current owners.
+    /// Returns [`ChangeError::Nothing`] if those are the current ones.
     pub fn reverted_to(&self, earlier: &Self, cluster: &ClusterConfig) -> Result<Self, ChangeError> {
         let mut next = self.clone();
         for (node, role) in &self.roles {
@@ -217,6 +249,7 @@ impl Layout {
             role.store = self.last_store(node).unwrap_or(role.store);
         }
         next.excluded.retain(|node, _| !earlier.roles.contains_key(node));
+        next.set_replication(earlier.replication(cluster), cluster)?;
         let mut back = next.into_successor_of(self, cluster)?;
         back.terms.assign(earlier.terms.assignment().cloned());
         Ok(back)
@@ -311,6 +344,16 @@ impl Layout {
             Ok(())
         } else {
             Err(ChangeError::Unfinished { needed: ClusterVersion::LAYOUT_TERMS, level: self.cluster_version() })
+        }
+    }
+
+    fn set_replication(&mut self, current: Replication, cluster: &ClusterConfig) -> Result<(), ChangeError> {
+        Replication::new(current.n.get(), current.r.get(), current.w.get()).map_err(ChangeError::Strategies)?;
+        let bootstrap = self.bootstrap_replication().unwrap_or(cluster.replication);
+        if current == self.replication(cluster) || self.terms.set_replication(ReplicationTerms { current, bootstrap }) {
+            Ok(())
+        } else {
+            Err(ChangeError::Unfinished { needed: ClusterVersion::REPLICATION, level: self.cluster_version() })
         }
     }
 

@@ -1,7 +1,8 @@
 //! Predicts whether a rebalancing can complete while some owners are down, which nodes it waits for, and the command
-//! that unblocks it. Operators' removals are checked against it; the rebalancing itself never depends on it.
+//! that unblocks it. Operators' changes are checked against it; the rebalancing itself never depends on it.
 
 use alloc::vec::Vec;
+use core::num::NonZeroU8;
 
 use super::rings::cuts;
 use super::{Active, Change, ExclusionReason, History, Layout, Remedy, Rings, bit};
@@ -120,10 +121,6 @@ struct Range<'a> {
 }
 
 impl<'a> Range<'a> {
-    const fn replication(self) -> Replication {
-        self.layout_snapshot.cluster.replication
-    }
-
     fn owners(self, layout: &'a Active) -> &'a [NodeId] {
         layout.ring.preference_list(self.at).primaries()
     }
@@ -162,17 +159,19 @@ impl<'a> Range<'a> {
             others: others().count(),
             remaining: others().filter(|other| !self.is_lost(other)).count(),
         };
-        let needed = match holds {
-            true if self.owners(self.target).len() >= owners.len() => 0,
-            true => sources.needed_beside_own(self.replication()),
-            false => sources.needed(self.replication()),
-        };
+        let changes_replication =
+            self.rings.changes_replication(reading.id.version) || self.target.replication() != self.rings.replication();
+        if holds && !changes_replication && self.owners(self.target).len() >= owners.len() {
+            return true;
+        }
+        let is_fenced = changes_replication && reading.id.version + 1 < self.target.id.version;
+        let needed = sources.needed(reading.replication(), holds, is_fenced);
         others().filter(|other| self.layout_snapshot.is_up(other)).count() >= needed
     }
 
     /// Reads move to the target once a quorum of its owners is synced.
     fn needed_for_reads(self) -> impl Iterator<Item = &'a NodeId> {
-        let (owners, Replication { r, w, .. }) = (self.owners(self.target), self.replication());
+        let (owners, Replication { r, w, .. }) = (self.owners(self.target), self.target.replication());
         let syncs = |node: &&NodeId| {
             !self.layout_snapshot.down.contains(*node) || self.is_in_progress() && self.is_synced(node)
         };
@@ -189,11 +188,11 @@ impl<'a> Range<'a> {
                 self.layout_snapshot.history.reported(node, |tracker| tracker.moved) & bit(self.at.slice()) != 0;
             self.layout_snapshot.down.contains(*node) && !self.is_lost(node) && !(self.is_in_progress() && has_moved)
         };
-        let r = usize::from(self.replication().r.get());
         let older = self.rings.writing(self.at.slice()).iter().filter(move |older| older.id != self.target.id);
-        let owners = older.map(move |older| self.owners(older));
-        let unfenced = owners.filter(move |owners| owners.iter().filter(may_serve).count() >= r.min(owners.len()));
-        unfenced.flat_map(move |owners| owners.iter().filter(may_serve))
+        let owners = older.map(move |older| (self.owners(older), usize::from(older.replication().r.get())));
+        let unfenced =
+            owners.filter(move |(owners, r)| owners.iter().filter(may_serve).count() >= owners.len().min(*r));
+        unfenced.flat_map(move |(owners, _)| owners.iter().filter(may_serve))
     }
 }
 
@@ -209,18 +208,17 @@ pub(crate) struct Sources {
 }
 
 impl Sources {
-    /// Returns the number of other owners to pull from, so that every earlier quorum includes one of them. An excluded
-    /// owner that is down is not waited for if the rest intersect every write quorum, since then no acknowledged write
-    /// is on the lost owner alone.
-    pub(crate) fn needed(self, Replication { r, w, .. }: Replication) -> usize {
-        let meeting_all = |quorum: u8| (self.owners + 1 - usize::from(quorum).min(self.owners)).min(self.others);
-        meeting_all(r.min(w).get()).min(self.remaining.max(meeting_all(w.get())))
-    }
-
-    /// Returns [`Self::needed`] for a node that stays an owner while the number of replicas shrinks. Its own store
-    /// counts towards intersecting every earlier quorum. It must pull because it will take part in smaller quorums,
-    /// where its gaps would show.
-    pub(crate) fn needed_beside_own(self, Replication { r, w, .. }: Replication) -> usize {
-        self.owners.saturating_sub(usize::from(r.min(w).get())).min(self.remaining)
+    /// Returns the number of other owners to pull from, so that every earlier quorum includes one of them or, if
+    /// `has_own`, the node's own store. An excluded owner that is down is not waited for if the rest intersect every
+    /// write quorum, since then no acknowledged write is on the lost owner alone.
+    ///
+    /// A pull that [is fenced](Rings::fences_pulls) also needs a read quorum, which includes an owner that knows if
+    /// the slice has moved on.
+    pub(crate) fn needed(self, Replication { r, w, .. }: Replication, has_own: bool, is_fenced: bool) -> usize {
+        let capped = |quorum: NonZeroU8| usize::from(quorum.get()).min(self.owners);
+        let meeting_all = |quorum| (self.owners + usize::from(!has_own) - capped(quorum)).min(self.others);
+        let for_data = meeting_all(r.min(w)).min(self.remaining.max(meeting_all(w)));
+        let for_fence = if is_fenced { capped(r).saturating_sub(has_own.into()).min(self.remaining) } else { 0 };
+        for_data.max(for_fence)
     }
 }

@@ -67,6 +67,12 @@ pub struct HistoryRow {
     tracker: Tracker,
 }
 
+impl HistoryRow {
+    pub(crate) fn newest(&self) -> Option<&Layout> {
+        self.chain.last()
+    }
+}
+
 /// The progress of a rebalancing, for display.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Progress {
@@ -359,16 +365,15 @@ impl History {
     ///
     /// Reads do not move while an `awaited` owner is unsynced; until then the previous owners are still at full
     /// strength. A store that is `gone` is assumed to serve no requests, so its report is not needed.
-    pub fn advance(
+    pub fn advance_slices(
         &mut self,
-        replication: Replication,
         awaited: impl Fn(&NodeId) -> bool,
         gone: impl Fn(&NodeId, ActorId) -> bool,
     ) -> bool {
         let newest = self.newest().id.version;
         let before = (self.read_versions, self.write_versions);
         let all_reads_moved = self.read_versions.iter().all(|read| *read == newest);
-        let synced = if all_reads_moved { 0 } else { self.synced_slices(replication, awaited) };
+        let synced = if all_reads_moved { 0 } else { self.synced_slices(awaited) };
         for slice in Slice::all().filter(|slice| synced & bit(*slice) != 0) {
             self.read_versions[slice_index(slice)] = newest;
         }
@@ -382,8 +387,7 @@ impl History {
             return self.read_versions != before.0;
         }
         let older = self.active_chain().iter().filter(|older| older.id.version < newest);
-        let fenced: Vec<_> =
-            older.map(|older| (older.id.version, self.fenced_slices(older, replication, &gone))).collect();
+        let fenced: Vec<_> = older.map(|older| (older.id.version, self.fenced_slices(older, &gone))).collect();
         for slice in Slice::all().filter(|slice| self.read_versions[slice_index(*slice)] == newest) {
             let writing = &mut self.write_versions[slice_index(slice)];
             if fenced.iter().all(|(version, fenced)| version < writing || fenced & bit(slice) != 0) {
@@ -395,8 +399,9 @@ impl History {
 
     /// Returns the slices in which every range has, under the newest layout, a quorum of synced owners that includes
     /// all awaited ones.
-    fn synced_slices(&self, replication: Replication, awaited: impl Fn(&NodeId) -> bool) -> u64 {
-        let needed = usize::from(replication.r.max(replication.w).get());
+    fn synced_slices(&self, awaited: impl Fn(&NodeId) -> bool) -> u64 {
+        let Replication { r, w, .. } = self.newest().replication();
+        let needed = usize::from(r.max(w).get());
         let owners = self.layout().owners();
         let synced: SortedMap<&NodeId, u64> =
             owners.map(|owner| (owner, self.reported(owner, |tracker| tracker.synced))).collect();
@@ -410,14 +415,14 @@ impl History {
     }
 
     /// Returns the slices in which no read under `older` can reach a quorum any more.
-    fn fenced_slices(&self, older: &Active, replication: Replication, gone: impl Fn(&NodeId, ActorId) -> bool) -> u64 {
+    fn fenced_slices(&self, older: &Active, gone: impl Fn(&NodeId, ActorId) -> bool) -> u64 {
         let moved = |owner: &NodeId, role: &Role| {
             if gone(owner, role.store) { u64::MAX } else { self.reported(owner, |tracker| tracker.moved) }
         };
         let moved: SortedMap<&NodeId, u64> =
             older.layout.roles().map(|(owner, role)| (owner, moved(owner, role))).collect();
         slices_where(&older.ring, |owners| {
-            let refusing = owners.len() + 1 - usize::from(replication.r.get()).min(owners.len());
+            let refusing = owners.len() + 1 - usize::from(older.replication().r.get()).min(owners.len());
             in_at_least(refusing, owners.iter().map(|owner| moved[&owner]))
         })
     }

@@ -16,6 +16,8 @@
 //! Fences keep nodes from being further apart: a replica that knows *v*+1 rejects requests that name only *v*, a new
 //! owner pulls only from such replicas, and phase 3 waits for owners to report phase 2. A chain of several versions
 //! rebalances directly to the newest. A dead owner blocks nothing as long as a quorum remains without it.
+//!
+//! Each layout has its own N, R and W, and every quorum is counted with the numbers of its layout.
 
 mod change;
 mod forecast;
@@ -34,7 +36,7 @@ use core::num::NonZeroU16;
 
 use serde::{Deserialize, Serialize};
 
-pub use self::change::{Change, ChangeError, Remedy};
+pub use self::change::{Change, ChangeError, ChangeSet, Remedy};
 pub use self::forecast::LayoutSnapshot;
 pub(crate) use self::forecast::Sources;
 pub use self::group::Group;
@@ -46,7 +48,7 @@ use self::terms::Terms;
 #[doc(hidden)]
 pub use crate::aliases::layout::*;
 use crate::cluster_version::ClusterVersion;
-use crate::config::{ClusterConfig, Placement, Strategies};
+use crate::config::{ClusterConfig, Placement, Replication, Strategies};
 use crate::hash::StableHasher;
 use crate::id::{ActorId, GroupId, NodeId, Zone};
 use crate::limits;
@@ -174,7 +176,7 @@ impl Layout {
         self.terms.assign(match cluster.placement {
             Placement::Tokens(_) => None,
             Placement::Partitions(count) => {
-                Some(Assignment::new(count, cluster.replication.n, &self.ring_owners(), before))
+                Some(Assignment::new(count, self.replication(cluster).n, &self.ring_owners(), before))
             }
         });
     }
@@ -193,11 +195,12 @@ impl Layout {
     /// Computes the ring.
     #[must_use]
     pub fn ring(&self, cluster: &ClusterConfig) -> Ring {
-        let n = cluster.replication.n;
-        match self.terms.assignment() {
-            Some(assignment) => Ring::assigned(n, self.ring_owners(), assignment),
-            None => Ring::new(cluster.placement, n, self.ring_owners()),
-        }
+        let replication = self.replication(cluster);
+        let ring = match self.terms.assignment() {
+            Some(assignment) => Ring::assigned(replication.n, self.ring_owners(), assignment),
+            None => Ring::new(cluster.placement, replication.n, self.ring_owners()),
+        };
+        ring.with_quorums(replication)
     }
 
     /// Computes the layout's id.
@@ -223,9 +226,10 @@ impl Layout {
             Terms::Partitions(assignment) => hasher.bytes(&wire::encode(assignment)),
             Terms::Full(full) => hasher.bytes(&wire::encode(full)),
             Terms::Grouped(full, group) => hasher.bytes(&wire::encode(&(full, group))),
+            Terms::Replicated(..) => hasher.bytes(&wire::encode(&self.terms)),
         }
         let hash = match &self.terms {
-            Terms::Full(_) | Terms::Grouped(..) => self.owners_first(hasher.finish()),
+            Terms::Full(_) | Terms::Grouped(..) | Terms::Replicated(..) => self.owners_first(hasher.finish()),
             // Releases without cluster versions compute it this way.
             Terms::Tokens | Terms::Partitions(_) => hasher.finish(),
         };
@@ -264,6 +268,17 @@ impl Layout {
         self.terms.strategies()
     }
 
+    /// Returns N, R and W. Until the first change, they are those with which the cluster was bootstrapped.
+    #[must_use]
+    pub fn replication(&self, cluster: &ClusterConfig) -> Replication {
+        self.terms.replication().map_or(cluster.replication, |terms| terms.current)
+    }
+
+    /// Returns the replication with which the cluster was bootstrapped, if it has been changed since.
+    pub(crate) fn bootstrap_replication(&self) -> Option<Replication> {
+        self.terms.replication().map(|terms| terms.bootstrap)
+    }
+
     /// Returns the Raft group for strong keys, or `None` if none has been named yet.
     #[must_use]
     pub const fn group(&self) -> Option<&Group> {
@@ -271,11 +286,12 @@ impl Layout {
     }
 
     /// Returns `true` if a node configured with `given` is compatible with a cluster that agreed on `agreed`.
-    /// Strategies in the layout override those of both.
+    /// Strategies and replication in the layout override those of both.
     #[must_use]
     pub fn fits(&self, agreed: &ClusterConfig, given: &ClusterConfig) -> bool {
         let ClusterConfig { name, replication, placement, strategies } = agreed;
-        (name, replication, placement) == (&given.name, &given.replication, &given.placement)
+        (name, placement) == (&given.name, &given.placement)
+            && (self.terms.replication().is_some() || *replication == given.replication)
             && (self.strategies().is_some() || *strategies == given.strategies)
     }
 
@@ -341,6 +357,12 @@ impl Layout {
         let assigned =
             self.terms.assignment().is_none_or(|assignment| assignment.places().iter().eq(places.iter().copied()));
         if places.len() < self.roles.len() || !assigned {
+            return Err(MalformedLayout::Places);
+        }
+        let has_replicas = |assignment: &Assignment, n: u8| assignment.list(0).count() == places.len().min(n.into());
+        if let Some((assignment, terms)) = self.terms.assignment().zip(self.terms.replication())
+            && !has_replicas(assignment, terms.current.n.get())
+        {
             return Err(MalformedLayout::Places);
         }
         if self.terms.is_valid() { Ok(()) } else { Err(MalformedLayout::Level) }

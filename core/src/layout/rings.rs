@@ -5,7 +5,7 @@ use alloc::sync::Arc;
 use alloc::vec::Vec;
 
 use super::{Layout, LayoutId};
-use crate::config::ClusterConfig;
+use crate::config::{ClusterConfig, Replication};
 use crate::hash::{Position, SLICES, Slice, StableHasher};
 use crate::id::{ActorId, NodeId};
 use crate::ring::Ring;
@@ -31,6 +31,12 @@ impl Active {
         let ring = layout.ring(cluster);
         Arc::new(Self { id: layout.id(), layout, ring })
     }
+
+    /// Returns the layout's N, R and W.
+    #[must_use]
+    pub const fn replication(&self) -> Replication {
+        self.ring.replication()
+    }
 }
 
 impl core::fmt::Debug for Active {
@@ -50,6 +56,8 @@ pub struct Rings {
     pub(super) reading: [u64; SLICE_COUNT],
     /// For each slice, the oldest version that writes need.
     pub(super) writing: [u64; SLICE_COUNT],
+    /// The least of `writing`.
+    oldest: u64,
     /// A hash of the other fields, cached because a node reads it at every step.
     hash: u64,
 }
@@ -69,7 +77,8 @@ impl Rings {
         hasher.u64(u64::from(newest.epoch));
         reading.iter().chain(&writing).for_each(|version| hasher.u64(*version));
         hasher.u64(first.version);
-        Arc::new(Self { id: newest, chain, reading, writing, hash: hasher.finish() })
+        let oldest = writing.into_iter().fold(newest.version, u64::min);
+        Arc::new(Self { id: newest, chain, reading, writing, oldest, hash: hasher.finish() })
     }
 
     /// Creates the routing state for a single layout, with no rebalancing in progress.
@@ -105,6 +114,25 @@ impl Rings {
         &self.newest().layout
     }
 
+    /// Returns N, R and W of the newest layout.
+    #[must_use]
+    pub fn replication(&self) -> Replication {
+        self.newest().replication()
+    }
+
+    /// Returns the greatest N, R and W of the layouts that requests may still need.
+    #[must_use]
+    pub fn replication_max(&self) -> Replication {
+        self.since(self.oldest).iter().map(|active| active.replication()).fold(self.replication(), |one, other| {
+            Replication { n: one.n.max(other.n), r: one.r.max(other.r), w: one.w.max(other.w) }
+        })
+    }
+
+    /// Returns the known layouts from a version on.
+    fn since(&self, version: u64) -> &[Arc<Active>] {
+        &self.chain[self.chain.partition_point(|active| active.id.version < version)..]
+    }
+
     /// Returns the layout that serves reads of a slice.
     #[must_use]
     pub fn reading(&self, slice: Slice) -> &Active {
@@ -114,8 +142,7 @@ impl Rings {
     /// Returns the layouts under each of which a write to the slice needs a quorum, the newest last.
     #[must_use]
     pub fn writing(&self, slice: Slice) -> &[Arc<Active>] {
-        let oldest = self.writing[slice_index(slice)];
-        &self.chain[self.chain.partition_point(|active| active.id.version < oldest)..]
+        self.since(self.writing[slice_index(slice)])
     }
 
     /// Returns `true` if the slice is fully rebalanced to the newest layout.
@@ -132,8 +159,7 @@ impl Rings {
 
     /// Returns the layout of a version, or the oldest known one after it.
     fn of_version(&self, version: u64) -> &Active {
-        let index = self.chain.partition_point(|active| active.id.version < version);
-        self.chain.get(index).map_or_else(|| self.newest(), Arc::as_ref)
+        self.since(version).first().map_or_else(|| self.newest(), Arc::as_ref)
     }
 
     /// Returns `true` if the node owns the position under any layout that writes need.
@@ -203,11 +229,9 @@ impl Rings {
         self.reading[slice_index(slice)]
     }
 
-    /// Returns the owners of a position under the last known layout before `node` began to own it with `store`. Returns
-    /// `None` if there is none, or if the node does not own the position with that store under the layout that serves
-    /// reads.
-    #[must_use]
-    pub fn owners_before(&self, node: &NodeId, store: ActorId, at: Position) -> Option<&[NodeId]> {
+    /// Returns the last known layout before `node` began to own a position with `store`. Returns `None` if there is
+    /// none, or if the node does not own the position with that store under the layout that serves reads.
+    pub(crate) fn layout_before(&self, node: &NodeId, store: ActorId, at: Position) -> Option<&Active> {
         let owns = |active: &Active| {
             let has_store = active.layout.role(node).is_some_and(|role| role.store == store);
             has_store && active.ring.preference_list(at).primaries().contains(node)
@@ -215,16 +239,31 @@ impl Rings {
         let read = self.reads_under(at.slice());
         let mut backwards = self.chain.iter().rev().skip_while(|active| active.id.version > read);
         backwards.next().filter(|active| owns(active))?;
-        let before = backwards.find(|active| !owns(active))?;
-        Some(before.ring.preference_list(at).primaries())
+        backwards.find(|active| !owns(active)).map(Arc::as_ref)
     }
 
-    /// Returns `true` if a position has fewer owners under the newest layout than under the one that serves reads,
-    /// because fewer nodes than replicas are left. A new quorum may then miss what an old quorum holds.
+    /// Returns `true` if a new quorum may miss what an old quorum holds, so that remaining owners must pull too: the
+    /// replication changes, or fewer nodes than replicas are left.
     #[must_use]
     pub fn shrinks(&self, at: Position) -> bool {
+        self.shrinks_since(self.reading(at.slice()), at)
+    }
+
+    fn shrinks_since(&self, old: &Active, at: Position) -> bool {
         let owners = |ring: &Ring| ring.preference_list(at).primaries().len();
-        owners(self.ring()) < owners(&self.reading(at.slice()).ring)
+        owners(self.ring()) < owners(&old.ring) || self.changes_replication(old.id.version)
+    }
+
+    /// Returns `true` if the layouts from version `under` on do not all have the same replication.
+    pub(crate) fn changes_replication(&self, under: u64) -> bool {
+        self.since(under).iter().any(|active| active.replication() != self.replication())
+    }
+
+    /// Returns `true` if a pull from the owners under version `under` skips a layout, and the replication changes. That
+    /// layout may have taken over the slice already, with writes that reach too few of those owners. Such a pull is
+    /// fenced like a read.
+    pub(crate) fn fences_pulls(&self, under: u64) -> bool {
+        under.saturating_add(1) < self.id.version && self.changes_replication(under)
     }
 
     /// Returns `true` if `source` no longer owns the position, so that it may hold leftovers there, and `target` will
@@ -247,9 +286,10 @@ impl Rings {
         at: Position,
     ) -> bool {
         let old = self.writing(at.slice()).iter().find(|active| active.id.version == under);
-        old.is_some_and(|active| active.ring.preference_list(at).primaries().contains(source))
+        // This must not depend on the slice's phase: the target takes a key that a page omits for deleted.
+        let lacks = |old| self.shrinks_since(old, at) || !since.is_some_and(|since| self.keeps(target, since, at));
+        old.is_some_and(|old| old.ring.preference_list(at).primaries().contains(source) && lacks(old))
             && self.will_own(target, at)
-            && (self.shrinks(at) || !since.is_some_and(|since| self.keeps(target, since, at)))
     }
 
     /// Returns, in order, the last position of each range of the slice within which no known layout changes owners.

@@ -1,5 +1,5 @@
-//! The cluster-wide terms of a layout: cluster version, partition assignment and strategies. Releases without cluster
-//! versions store an `Option` of the assignment here, which encodes like the first two variants.
+//! The cluster-wide terms of a layout: cluster version, partition assignment, strategies and replication. Releases
+//! without cluster versions store an `Option` of the assignment here, which encodes like the first two variants.
 
 use alloc::boxed::Box;
 
@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use super::Group;
 use crate::cluster_version::ClusterVersion;
-use crate::config::Strategies;
+use crate::config::{Replication, Strategies};
 use crate::ring::Assignment;
 
 /// The part of a layout that does not concern individual owners.
@@ -22,6 +22,17 @@ pub(super) enum Terms {
     Full(Full),
     /// All terms plus the Raft group for strong keys, from [`ClusterVersion::STRONG_KEYS`] on.
     Grouped(Full, Box<Group>),
+    /// The terms since the first change of N, R or W, which needs [`ClusterVersion::REPLICATION`].
+    Replicated(Full, Option<Box<Group>>, ReplicationTerms),
+}
+
+/// The replication of a cluster that has changed it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub(super) struct ReplicationTerms {
+    pub(super) current: Replication,
+    /// The replication of all layouts before the first change. A node that joins with other settings needs it while
+    /// they are active.
+    pub(super) bootstrap: Replication,
 }
 
 /// The terms that a layout has from [`ClusterVersion::LAYOUT_TERMS`] on.
@@ -37,14 +48,14 @@ impl Terms {
     const fn full(&self) -> Option<&Full> {
         match self {
             Self::Tokens | Self::Partitions(_) => None,
-            Self::Full(full) | Self::Grouped(full, _) => Some(full),
+            Self::Full(full) | Self::Grouped(full, _) | Self::Replicated(full, ..) => Some(full),
         }
     }
 
     const fn full_mut(&mut self) -> Option<&mut Full> {
         match self {
             Self::Tokens | Self::Partitions(_) => None,
-            Self::Full(full) | Self::Grouped(full, _) => Some(full),
+            Self::Full(full) | Self::Grouped(full, _) | Self::Replicated(full, ..) => Some(full),
         }
     }
 
@@ -59,7 +70,7 @@ impl Terms {
         match self {
             Self::Tokens => None,
             Self::Partitions(assignment) => Some(assignment),
-            Self::Full(full) | Self::Grouped(full, _) => full.assignment.as_ref(),
+            Self::Full(full) | Self::Grouped(full, _) | Self::Replicated(full, ..) => full.assignment.as_ref(),
         }
     }
 
@@ -70,9 +81,22 @@ impl Terms {
     /// Returns the Raft group for strong keys, if one has been named.
     pub(super) const fn group(&self) -> Option<&Group> {
         match self {
-            Self::Grouped(_, group) => Some(group),
-            Self::Tokens | Self::Partitions(_) | Self::Full(_) => None,
+            Self::Grouped(_, group) | Self::Replicated(_, Some(group), _) => Some(group),
+            Self::Tokens | Self::Partitions(_) | Self::Full(_) | Self::Replicated(_, None, _) => None,
         }
+    }
+
+    pub(super) const fn replication(&self) -> Option<ReplicationTerms> {
+        if let Self::Replicated(.., replication) = self { Some(*replication) } else { None }
+    }
+
+    /// Sets the replication. Returns `false`, and changes nothing, if the cluster version does not support it.
+    pub(super) fn set_replication(&mut self, replication: ReplicationTerms) -> bool {
+        let Some(full) = self.full().filter(|full| full.cluster_version >= ClusterVersion::REPLICATION) else {
+            return false;
+        };
+        *self = Self::Replicated(full.clone(), self.group().cloned().map(Box::new), replication);
+        true
     }
 
     pub(super) fn assign(&mut self, assignment: Option<Assignment>) {
@@ -107,13 +131,22 @@ impl Terms {
         let Some(full) = self.full().filter(|full| full.cluster_version >= ClusterVersion::STRONG_KEYS) else {
             return false;
         };
-        *self = Self::Grouped(full.clone(), Box::new(group));
+        *self = match self.replication() {
+            Some(replication) => Self::Replicated(full.clone(), Some(Box::new(group)), replication),
+            None => Self::Grouped(full.clone(), Box::new(group)),
+        };
         true
     }
 
-    /// Returns `true` if the cluster version supports these terms.
+    /// Returns `true` if the cluster version supports these terms, and their numbers are in range.
     pub(super) fn is_valid(&self) -> bool {
-        let needed = if self.group().is_some() { ClusterVersion::STRONG_KEYS } else { ClusterVersion::LAYOUT_TERMS };
-        self.full().is_none_or(|full| full.cluster_version >= needed)
+        match self {
+            Self::Tokens | Self::Partitions(_) => true,
+            Self::Full(full) => full.cluster_version >= ClusterVersion::LAYOUT_TERMS,
+            Self::Grouped(full, _) => full.cluster_version >= ClusterVersion::STRONG_KEYS,
+            Self::Replicated(full, _, ReplicationTerms { current, bootstrap }) => {
+                full.cluster_version >= ClusterVersion::REPLICATION && current.is_valid() && bootstrap.is_valid()
+            }
+        }
     }
 }

@@ -166,6 +166,21 @@ fn a_connected_majority_reaches_a_decision() {
     assert!(decided >= 15, "{decided} of 20 runs came to a decision");
 }
 
+/// A range that keeps one of its owners needs no new one, but only the dead may have its latest writes.
+#[test]
+fn a_lower_replication_factor_does_not_excuse_the_removal_of_a_write_quorum() {
+    for (dead, is_blocked) in [(&[4][..], false), (&[3, 4], true)] {
+        let (before, down) = (layout_of(5), dead.iter().copied().map(node).collect());
+        let replication = Replication::new(1, 1, 1).ok();
+        let set = ChangeSet { changes: dead.iter().copied().map(remove).collect(), replication };
+        let next = before.with_all(&set, &cluster()).expect("a valid change");
+        let mut history = History::begin(before, &cluster());
+        (0..5).for_each(|index| report(&mut history, index, u64::MAX, u64::MAX));
+        let snapshot = LayoutSnapshot { history, cluster: cluster(), down, left: crate::sorted::SortedSet::new() };
+        assert_eq!(!snapshot.blockers_of(&next).is_empty(), is_blocked, "without {dead:?}");
+    }
+}
+
 /// Returns the first node's history during a rebalancing from three owners to four.
 fn changing() -> History {
     let before = layout_of(3);
@@ -176,7 +191,7 @@ fn changing() -> History {
 
 fn report(history: &mut History, index: u64, synced: u64, moved: u64) {
     history.track(&node(index), synced, moved);
-    history.advance(cluster().replication, |_| false, |_, _| false);
+    history.advance_slices(|_| false, |_, _| false);
 }
 
 #[test]
@@ -236,9 +251,9 @@ fn a_store_that_has_left_is_not_waited_for() {
     assert!(!history.rings().is_all_settled(), "two of three could still serve a read under the old layout");
     let store = history.layout().role(&node(1)).expect("an owner").store;
     let gone = |of| move |owner: &NodeId, with| *owner == node(1) && with == of;
-    history.advance(cluster().replication, |_| false, gone(ActorId(99)));
+    history.advance_slices(|_| false, gone(ActorId(99)));
     assert!(!history.rings().is_all_settled(), "another store of that node has left");
-    history.advance(cluster().replication, |_| false, gone(store));
+    history.advance_slices(|_| false, gone(store));
     assert!(history.rings().is_all_settled());
 }
 
@@ -290,7 +305,7 @@ proptest! {
             for gossip in order {
                 history.learn(gossip, &cluster());
             }
-            history.advance(cluster().replication, |_| false, |_, _| false);
+            history.advance_slices(|_| false, |_, _| false);
         }
         prop_assert_eq!(one.digest(), other.digest());
         prop_assert_eq!(one.rings().hash(), other.rings().hash());

@@ -1,5 +1,9 @@
 //! Messages by which a node reads a page of keys from the owners of a slice. The protocol is in `shard::listing`.
+//!
+//! These types are public and cannot gain variants, so an index scan is a request without parts. It needs
+//! [`crate::cluster_version::ClusterVersion::KEY_INDEX`]. Only the methods here know how it is encoded.
 
+use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
 
@@ -11,6 +15,7 @@ use crate::hash::{Position, Slice};
 use crate::id::{Key, RequestId};
 use crate::layout::LayoutId;
 use crate::limits;
+use crate::listing::KeyRange;
 use crate::merkle::Sum;
 use crate::ring::PositionRange;
 
@@ -27,7 +32,7 @@ pub enum ListMessage {
         under: u64,
         /// The filter and limits.
         wanted: ListFilter,
-        /// The parts, in ring order. The receiver owns them.
+        /// The parts, in ring order. The receiver owns them. None for a scan of the key index.
         parts: Vec<ListPart>,
     },
     /// The response to [`Self::Ask`].
@@ -85,9 +90,55 @@ pub enum Listed {
         lost: Vec<(Key, SiblingSet)>,
         /// The last position scanned.
         upto: Position,
-        /// The sum of all objects up to that position, regardless of the prefix.
+        /// The sum of all objects that were read up to that position, which may include some without the prefix.
         sum: Sum,
     },
+}
+
+/// The keys of an index scan.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct IndexRun {
+    /// The keys in byte order, including deleted ones.
+    pub(crate) keys: Vec<Key>,
+    /// False if the range has more keys after the last one.
+    pub(crate) is_finished: bool,
+}
+
+impl ListFilter {
+    /// Creates the filter of an index scan. Its text is the length of the range's start, a colon, and both bounds.
+    pub(crate) fn of_range(range: &KeyRange, rows_max: u32) -> Self {
+        let (from, to) = range.bounds();
+        Self { prefix: format!("{}:{from}{}", from.len(), to.unwrap_or_default()), values: false, rows_max }
+    }
+
+    /// Reverses [`Self::of_range`]. Returns `None` if the text is malformed.
+    pub(crate) fn range(&self) -> Option<KeyRange> {
+        let (length, bounds) = self.prefix.split_once(':')?;
+        let (from, to) = bounds.split_at_checked(length.parse().ok()?)?;
+        let range = KeyRange::default().starting_at(from);
+        Some(if to.is_empty() { range } else { range.ending_before(to) })
+    }
+}
+
+impl ListResponse {
+    /// Creates the response to an index scan. `None` means that the slice is not indexed yet.
+    pub(crate) fn of_run(slice: Slice, run: Option<IndexRun>) -> Self {
+        let listed = |IndexRun { keys, is_finished }| Listed::Objects {
+            objects: keys.into_iter().map(|key| (key, SiblingSet::default())).collect(),
+            lost: Vec::new(),
+            upto: if is_finished { slice.last() } else { slice.first() },
+            sum: Sum::EMPTY,
+        };
+        Self { parts: run.map(listed).into_iter().collect(), rows: 0, bytes: 0 }
+    }
+
+    /// Reverses [`Self::of_run`]. An unfinished run without keys is no run.
+    pub(crate) fn into_run(mut self, slice: Slice) -> Option<IndexRun> {
+        let Listed::Objects { objects, upto, .. } = self.parts.pop()? else { return None };
+        let run =
+            IndexRun { keys: objects.into_iter().map(|(key, _)| key).collect(), is_finished: upto == slice.last() };
+        (run.is_finished || !run.keys.is_empty()).then_some(run)
+    }
 }
 
 impl ListPart {
@@ -102,11 +153,15 @@ impl ListMessage {
     /// Validates a received message: everything is inside the slice, sorted and within the limits.
     pub(super) fn validate(&self, slice: Slice) -> Result<(), String> {
         let is_good = match self {
+            // Either bound may be a key and one more character.
+            Self::Ask { parts, wanted, .. } if parts.is_empty() => {
+                wanted.prefix.len() <= 3 * limits::KEY_BYTES_MAX && wanted.range().is_some()
+            }
             Self::Ask { parts, wanted, .. } => {
                 let is_inside = |part: &ListPart| {
                     part.first <= part.last && [part.first, part.last].iter().all(|at| at.slice() == slice)
                 };
-                (1..=limits::LIST_PARTS_MAX).contains(&parts.len())
+                parts.len() <= limits::LIST_PARTS_MAX
                     && wanted.prefix.len() <= limits::KEY_BYTES_MAX
                     && parts.iter().all(is_inside)
                     && parts.is_sorted_by(|one, next| one.last < next.first)

@@ -4,9 +4,9 @@
 use core::time::Duration;
 
 use super::context::Context;
-use super::layout_requests::LayoutRequests;
+use super::layout_requests::{LayoutRequests, Wanted};
 use super::reconciler::BATCH_DELAY;
-use super::{LayoutRequest, rows};
+use super::rows;
 use crate::id::{NodeId, Token};
 use crate::layout::{Acceptor, Ballot, Layout, LayoutId, PaxosMessage, PaxosPayload, Proposal, Step};
 use crate::limits;
@@ -58,7 +58,7 @@ impl Consensus {
     }
 
     /// Queues an operator's request, and checks it in this step.
-    pub(super) fn request(&mut self, context: &mut Context<impl Storage>, token: Token, request: LayoutRequest) {
+    pub(super) fn request(&mut self, context: &mut Context<impl Storage>, token: Token, request: Wanted) {
         if self.requests.push(context, token, request) {
             self.check_at = context.now();
         }

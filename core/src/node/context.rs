@@ -95,6 +95,7 @@ impl<S: Storage> Context<S> {
     /// Returns the cluster's configuration: as bootstrapped, with later changes from the layout.
     pub(super) fn cluster_config(&self, layout: &Layout) -> ClusterConfig {
         let mut config = self.start.config.cluster.clone();
+        config.replication = layout.replication(&config);
         if let Some(strategies) = layout.strategies() {
             config.strategies.clone_from(strategies);
         }

@@ -14,7 +14,7 @@ use crate::config::{ClusterConfig, Config};
 use crate::event::Event;
 use crate::hash::Slice;
 use crate::id::{ActorId, Address, ClusterId, EventName, GroupId, Key, NodeId, Token};
-use crate::layout::{Change, ChangeError, Group, LayoutId, Rings};
+use crate::layout::{Change, ChangeError, Group, Layout, LayoutId, Rings};
 use crate::message::{AddressBookEntry, Envelope};
 use crate::sorted::{SortedMap, SortedSet};
 use crate::storage::{Seq, StorageError};
@@ -335,4 +335,14 @@ pub struct Start {
     pub seeds: Vec<Address>,
     /// The wall-clock time, which initialises the event clock.
     pub wall: WallTime,
+}
+
+impl Start {
+    /// Replaces the configured replication with the one that the cluster was bootstrapped with, if a layout overrides
+    /// it. It applies to the layouts before the first change, which all nodes must interpret alike.
+    pub(super) fn adopt_replication(&mut self, layout: Option<&Layout>) {
+        if let Some(replication) = layout.and_then(Layout::bootstrap_replication) {
+            self.config.cluster.replication = replication;
+        }
+    }
 }

@@ -4,13 +4,13 @@ use alloc::collections::VecDeque;
 use alloc::vec::Vec;
 use core::time::Duration;
 
+use super::Output;
 use super::context::Context;
 use super::peer_stores::PeerStores;
 use super::removal::RemovalCheck;
 use super::versions::Versions;
-use super::{LayoutRequest, Output};
 use crate::id::{NodeId, Token};
-use crate::layout::{Change, ChangeError, History, Layout, LayoutId};
+use crate::layout::{Change, ChangeError, ChangeSet, History, Layout, LayoutId};
 use crate::limits;
 use crate::membership::Membership;
 use crate::storage::Storage;
@@ -21,11 +21,22 @@ const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
 /// The maximum number of pending layout requests. Further ones are rejected.
 const REQUESTS_MAX: usize = 64;
 
+/// A request that the owners decide.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) enum Wanted {
+    /// `base` is the version that the changes were planned for.
+    Changes {
+        base: Option<u64>,
+        set: ChangeSet,
+    },
+    Revert,
+}
+
 /// A layout request that awaits the owners' decision.
 #[derive(Clone, Debug)]
 struct PendingRequest {
     token: Token,
-    request: LayoutRequest,
+    request: Wanted,
     until: Time,
     /// The layout that was last proposed for it.
     wanted: Option<LayoutId>,
@@ -38,7 +49,7 @@ pub(super) struct LayoutRequests(VecDeque<PendingRequest>);
 
 impl LayoutRequests {
     /// Queues a request. Returns false if it was rejected.
-    pub(super) fn push(&mut self, context: &mut Context<impl Storage>, token: Token, request: LayoutRequest) -> bool {
+    pub(super) fn push(&mut self, context: &mut Context<impl Storage>, token: Token, request: Wanted) -> bool {
         let waiting = self.0.len();
         if waiting >= REQUESTS_MAX {
             respond(context, token, Err(ChangeError::TooManyWaiting { waiting }));
@@ -90,7 +101,7 @@ impl LayoutRequests {
         loop {
             let request = self.0.front_mut()?;
             // An earlier proposal may still be chosen, so a request that was proposed once is not checked again.
-            let is_checked = request.wanted.is_some() || request.request == LayoutRequest::Revert;
+            let is_checked = request.wanted.is_some() || request.request == Wanted::Revert;
             let result =
                 layout_for(context, membership, history, stores, versions, &request.request).and_then(|next| {
                     let is_safe =
@@ -120,21 +131,22 @@ fn layout_for(
     history: &History,
     stores: &PeerStores,
     versions: &Versions,
-    request: &LayoutRequest,
+    request: &Wanted,
 ) -> Result<Layout, ChangeError> {
     let (layout, active, cluster) = (history.layout(), history.active().count(), &context.start.config.cluster);
     match request {
         _ if active >= limits::LAYOUTS_ACTIVE_MAX => Err(ChangeError::TooManyActive { active }),
-        LayoutRequest::Changes { base: Some(planned), .. } if *planned != layout.version() => {
+        Wanted::Changes { base: Some(planned), .. } if *planned != layout.version() => {
             Err(ChangeError::Stale { planned: *planned, current: layout.version() })
         }
-        LayoutRequest::Changes { changes, .. } | LayoutRequest::Force { changes } => {
-            versions.check_raise(context, membership, history, changes)?;
+        Wanted::Changes { set, .. } => {
+            versions.check_raise(context, membership, history, &set.changes)?;
             // The changes must also be valid on their own.
-            layout.with(changes, cluster)?;
-            layout.with(&stores.with_readmissions(membership, layout, changes), cluster)
+            layout.with_all(set, cluster)?;
+            let changes = stores.with_readmissions(membership, layout, &set.changes);
+            layout.with_all(&ChangeSet { changes, ..*set }, cluster)
         }
-        LayoutRequest::Revert => layout.reverted_to(history.revertible().ok_or(ChangeError::NothingToRevert)?, cluster),
+        Wanted::Revert => layout.reverted_to(history.revertible().ok_or(ChangeError::NothingToRevert)?, cluster),
     }
 }
 

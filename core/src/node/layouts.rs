@@ -186,7 +186,7 @@ impl Layouts {
         let abandoned = self.abandoned(context.now(), membership, dead_since);
         planted!(context.bugs(), WaitForRemoved, abandoned = SortedMap::new());
         let gone = |node: &NodeId, store| membership.has_left(node, store) || abandoned.get(node) == Some(&store);
-        self.history.advance(context.start.config.cluster.replication, awaited, gone)
+        self.history.advance_slices(awaited, gone)
     }
 
     /// Returns the excluded nodes that have been dead for a long time, with their stores. Every former owner must

@@ -57,6 +57,7 @@ pub use self::interface::{
 };
 pub(crate) use self::interface::{FromShard, Identity, ToShard};
 use self::join::Joining;
+use self::layout_requests::Wanted;
 use self::layouts::Layouts;
 use self::local_store::LocalStore;
 use self::peer_stores::PeerStores;
@@ -74,7 +75,8 @@ use self::versions::Versions;
 pub use crate::aliases::node::*;
 use crate::broadcast::Broadcast;
 use crate::effects::Outputs;
-use crate::layout::{History, Layout};
+use crate::id::Token;
+use crate::layout::{ChangeSet, History, Layout};
 use crate::membership::{Member, Membership, State};
 use crate::rng::Rng;
 use crate::storage::Storage;
@@ -107,8 +109,8 @@ impl<S: Storage> Node<S> {
     /// # Errors
     /// Returns a [`StartError`] if the store cannot be read or written, belongs to another node, or belongs to a
     /// cluster with another configuration. Nothing is changed in that case.
-    pub fn start(now: Time, start: Start, storage: S, mut rng: Rng) -> Result<Self, StartError> {
-        let rows = rows::Rows::read(&storage, &start, &mut rng)?;
+    pub fn start(now: Time, mut start: Start, storage: S, mut rng: Rng) -> Result<Self, StartError> {
+        let rows = rows::Rows::read(&storage, &mut start, &mut rng)?;
         let me = Member {
             node: start.node.clone(),
             address: start.address.clone(),
@@ -154,9 +156,19 @@ impl<S: Storage> Node<S> {
     /// # Panics
     /// Panics if the previous step's outputs were not drained, or if time goes backwards.
     pub fn step(&mut self, now: Time, input: Input) -> Outputs<'_, Output> {
+        self.step_with(now, |node| node.on_input(input))
+    }
+
+    /// Like a [step](Self::step) with [`LayoutRequest::Changes`], for changes that may include the replication. The
+    /// response is [`Output::LayoutChanged`].
+    pub fn change_layout(&mut self, now: Time, token: Token, base: Option<u64>, set: ChangeSet) -> Outputs<'_, Output> {
+        self.step_with(now, |node| node.queue_layout_request(token, Wanted::Changes { base, set }))
+    }
+
+    fn step_with(&mut self, now: Time, handle: impl FnOnce(&mut Self)) -> Outputs<'_, Output> {
         self.context.begin_step(now);
         self.context.set_cluster_size(self.membership.counts().size());
-        self.on_input(input);
+        handle(self);
         self.context.effects.clear_cause();
         self.on_time();
         self.report_cluster_version();

@@ -54,10 +54,10 @@ impl Reconciler {
         &self,
         context: &Context<impl Storage>,
         membership: &Membership,
-        layout: &Layout,
+        history: &History,
         stores: &PeerStores,
     ) -> Vec<Change> {
-        let config = &context.start.config;
+        let (config, layout) = (&context.start.config, history.layout());
         let is_new = |member: &&Member| {
             let has_returned = |excluded: &Exclusion| stores.has_newer_store(member, excluded.store);
             member.state == State::Alive
@@ -74,12 +74,12 @@ impl Reconciler {
         let has_left = |node: &NodeId, role: &Role| membership.has_left(node, role.store);
         let gone = layout.roles().filter(|(node, role)| has_left(node, role));
         changes.extend(gone.map(|(node, _)| remove(node, ExclusionReason::Removed)));
-        if let Some(evict_after) = config.evict_after.filter(|_| self.can_evict_dead(context, membership)) {
+        if let Some(evict_after) = config.evict_after.filter(|_| self.can_evict_dead(context, membership, history)) {
             let now = context.now();
             let dead = self.dead_since.iter().filter(|(_, since)| now.since(**since) >= evict_after);
             let waits = |node: &NodeId| layout.role(node).is_some_and(|role| !has_left(node, role));
             // With fewer owners than replicas, no node could take over the dead owner's data.
-            let spare = layout.len().saturating_sub(usize::from(config.cluster.replication.n.get()));
+            let spare = layout.len().saturating_sub(usize::from(layout.replication(&config.cluster).n.get()));
             let owners = dead.filter(|(node, _)| waits(node)).take(spare);
             changes.extend(owners.map(|(node, _)| remove(node, ExclusionReason::Evicted)));
         }
@@ -88,9 +88,9 @@ impl Reconciler {
 
     /// Returns whether new owners could pull the data of the dead ones. This requires fewer dead owners than a write
     /// quorum, so that no acknowledged write exists only on them. Otherwise the rebalancing would never finish.
-    fn can_evict_dead(&self, context: &Context<impl Storage>, membership: &Membership) -> bool {
+    fn can_evict_dead(&self, context: &Context<impl Storage>, membership: &Membership, history: &History) -> bool {
         let dead = self.dead_since.keys().filter(|node| membership.state_of(node) != State::Left).count();
-        dead < usize::from(context.start.config.cluster.replication.w.get())
+        history.active().all(|layout| dead < usize::from(layout.replication(&context.start.config.cluster).w.get()))
     }
 
     /// Returns the layout with these changes, once they have been required for the batching delay plus `stagger`.

@@ -121,9 +121,10 @@ pub(super) struct Rows {
 impl Rows {
     /// Reads the store and increments the boot number. The store gets a new actor if it is empty, or if no other node
     /// knows it.
-    pub(super) fn read<S: Storage>(storage: &S, start: &Start, rng: &mut Rng) -> Result<Self, StartError> {
+    pub(super) fn read<S: Storage>(storage: &S, start: &mut Start, rng: &mut Rng) -> Result<Self, StartError> {
         let fresh = ActorId(rng.u128());
         let row: Option<HistoryRow> = read(storage, LAYOUT, "node/layout")?;
+        start.adopt_replication(row.as_ref().and_then(HistoryRow::newest));
         let history = row.map(|row| History::from_row(row, &start.node, &start.config.cluster));
         let history = history.map(|history| history.ok_or(StartError::Row("node/layout"))).transpose()?;
         let is_alone = history.as_ref().is_none_or(|history| history.layout().is_alone(&start.node));
@@ -230,7 +231,7 @@ impl Renewal {
         if !keeps_votes {
             batch.put(Space::Meta, STORE, encode(&StoreRow { boot: 0, ticks: 0, ..store }));
         }
-        Some(Self { other_owners, replicas: usize::from(config.replication.n.get()), keeps_votes, batch })
+        Some(Self { other_owners, replicas: usize::from(history.newest().replication().n.get()), keeps_votes, batch })
     }
 }
 

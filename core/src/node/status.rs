@@ -11,7 +11,7 @@ use crate::causality::ContextSecret;
 use crate::cluster_version::ClusterVersion;
 use crate::config::ClusterConfig;
 use crate::id::{ActorId, Address, ClusterId, NodeId};
-use crate::layout::{Active, Change, ChangeError, Layout, LayoutSnapshot, Plan, Progress, Rings};
+use crate::layout::{Active, Change, ChangeError, ChangeSet, Layout, LayoutSnapshot, Plan, Progress, Rings};
 use crate::membership::{Member, Membership, State};
 use crate::storage::Storage;
 
@@ -107,7 +107,12 @@ impl<S: Storage> Node<S> {
 
     /// Returns the layout that these changes would lead to, and the data that would move.
     pub fn plan(&self, changes: &[Change]) -> Result<(Layout, Plan), ChangeError> {
-        let next = self.layouts.newest().with(changes, &self.context.start.config.cluster)?;
+        self.plan_all(&changes.to_vec().into())
+    }
+
+    /// Like [`Self::plan`], for changes that may include the replication.
+    pub fn plan_all(&self, changes: &ChangeSet) -> Result<(Layout, Plan), ChangeError> {
+        let next = self.layouts.newest().with_all(changes, &self.context.start.config.cluster)?;
         let after = Active::new(next.clone(), &self.context.start.config.cluster);
         Ok((next, Plan::new(self.layouts.history().newest(), &after)))
     }
@@ -172,7 +177,7 @@ impl<S: Storage> Node<S> {
             return Some(pulling);
         }
         let live = layout.owners().filter(|node| self.membership.state_of(node) != State::Dead).count();
-        let replication = self.context.start.config.cluster.replication;
+        let replication = self.rings().replication_max();
         let needed = usize::from(replication.r.max(replication.w).get()).min(layout.len());
         (live < needed).then(|| format!("only {live} of the owners are reachable, a quorum needs {needed}"))
     }

@@ -14,7 +14,7 @@ use core::num::NonZeroU8;
 
 use serde::Serialize;
 
-use crate::config::Placement;
+use crate::config::{Placement, Replication};
 use crate::digest;
 use crate::hash::{Position, Slice};
 use crate::id::NodeId;
@@ -53,7 +53,8 @@ pub struct Token {
 #[derive(Clone)]
 pub struct Ring {
     placement: Placement,
-    n: NonZeroU8,
+    /// The quorums are N, unless a layout has set them.
+    replication: Replication,
     /// Sorted by name.
     owners: Vec<Owner>,
     zones: Zones,
@@ -107,7 +108,8 @@ impl Ring {
         let (placement, zones) = (Placement::Partitions(assignment.partitions()), Zones::new(&owners));
         let lists = Lists::assigned(lists, &owners);
         let index = Index::new(&tokens);
-        Self { placement, n, owners, zones, tokens, index, lists, slices: Vec::new(), hash }.with_slices()
+        let replication = Replication { n, r: n, w: n };
+        Self { placement, replication, owners, zones, tokens, index, lists, slices: Vec::new(), hash }.with_slices()
     }
 
     fn from_tokens(placement: Placement, n: NonZeroU8, owners: Vec<Owner>, tokens: Vec<Token>) -> Self {
@@ -116,7 +118,8 @@ impl Ring {
         let lists = Lists::new(&tokens, &owners, &zones, usize::from(n.get()));
         let hash = content_hash(&(placement, n, &owners));
         let index = Index::new(&tokens);
-        Self { placement, n, owners, zones, tokens, index, lists, slices: Vec::new(), hash }.with_slices()
+        let replication = Replication { n, r: n, w: n };
+        Self { placement, replication, owners, zones, tokens, index, lists, slices: Vec::new(), hash }.with_slices()
     }
 
     /// Returns the placement strategy.
@@ -128,7 +131,16 @@ impl Ring {
     /// Returns the replication factor (N). With fewer than N owners, each owner holds one replica.
     #[must_use]
     pub const fn n(&self) -> NonZeroU8 {
-        self.n
+        self.replication.n
+    }
+
+    pub(crate) const fn replication(&self) -> Replication {
+        self.replication
+    }
+
+    pub(crate) const fn with_quorums(mut self, Replication { r, w, .. }: Replication) -> Self {
+        (self.replication.r, self.replication.w) = (r, w);
+        self
     }
 
     /// Returns the owners, sorted by name.
@@ -295,7 +307,7 @@ fn distinct(mut owners: Vec<Owner>) -> Vec<Owner> {
 impl fmt::Debug for Ring {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let nodes = self.owners.iter().map(|owner| &owner.node);
-        write!(f, "Ring {:016x} ({}, n = {}) of ", self.hash, self.placement, self.n)?;
+        write!(f, "Ring {:016x} ({}, n = {}) of ", self.hash, self.placement, self.n())?;
         f.debug_list().entries(nodes).finish()
     }
 }

@@ -41,6 +41,8 @@ use self::store::Context;
 use self::store::barrier::Deferred;
 #[cfg(feature = "sim")]
 pub(crate) use self::store::hint_rows::hinted;
+#[cfg(any(test, feature = "sim"))]
+pub(crate) use self::store::key_index::misindexed_key;
 pub use self::store::rows::seal;
 #[cfg(feature = "sim")]
 pub(crate) use self::store::rows::{load as held, object_key, placed_at, was_synced_under, watermark_of};
@@ -49,7 +51,8 @@ use crate::causality::{GcWatermark, SiblingSet};
 use crate::effects::Outputs;
 use crate::event::EventKind;
 use crate::hash::{Position, Slice};
-use crate::id::{Key, NodeId, RequestId};
+use crate::id::{Key, NodeId, RequestId, Token};
+use crate::listing::{Scope, SortedRequest};
 use crate::message::{Envelope, Message, Rejection, ReplicaResponse, ShardMessage};
 use crate::node::{RoutingSnapshot, StartError, ToShard};
 use crate::prefetch::{POLL_INTERVAL, Prefetch, Prefetcher};
@@ -95,13 +98,25 @@ impl<S: Storage> Shard<S> {
         match input {
             Input::Message { from, envelope } => self.on_message(&from, envelope),
             Input::Request { token, request } => self.requests.on_request(&mut self.context, token, request),
-            Input::List { token, request } => self.listings.begin(&mut self.context, token, request),
+            Input::List { token, request } => self.listings.begin(&mut self.context, token, request, Scope::Ring),
             Input::Timer => self.resume_loaded(),
             Input::Durable { upto } => self.on_durable(upto),
             Input::Wall(wall) => self.context.set_wall(wall),
             Input::Control(event) => self.on_control(event.0),
             Input::Stop => self.context.close_leases(),
         }
+        self.end_step(now)
+    }
+
+    /// Like a [step](Self::step) with [`Input::List`], for a request of a sorted listing. It produces exactly one
+    /// [`Output::Listed`].
+    pub fn list_sorted(&mut self, now: Time, token: Token, request: SortedRequest) -> Outputs<'_, Output> {
+        self.context.effects.begin(now);
+        self.listings.begin(&mut self.context, token, request.page, request.scope);
+        self.end_step(now)
+    }
+
+    fn end_step(&mut self, now: Time) -> Outputs<'_, Output> {
         self.run_tasks();
         self.context.effects.clear_cause();
         self.requests.on_time(&mut self.context);
@@ -157,7 +172,7 @@ impl<S: Storage> Shard<S> {
             message => self.jobs.prefetch(context, from, slice, message),
         };
         if context.loading.precedes(from, slice, &message) || !context.is_loaded(reads) {
-            if let ShardMessage::List(_) = message {
+            if matches!(&message, ShardMessage::List(message) if listing::scans_ring(message)) {
                 context.read_ahead(slice);
             }
             return self.context.wait_for_rows(Waiter::Message { from: from.clone(), slice, message });
@@ -342,6 +357,12 @@ impl<S: Storage> Shard<S> {
     #[must_use]
     pub fn transfer_stalled_for(&self) -> Duration {
         self.jobs.waiting_since(&self.context).map_or(Duration::ZERO, |since| self.context.effects.now.since(since))
+    }
+
+    /// Returns the share of the ring whose objects this shard has yet to add to its key index, in millionths.
+    #[must_use]
+    pub fn unindexed_ppm(&self) -> u32 {
+        self.context.unindexed_ppm()
     }
 
     /// Returns the anti-entropy and repair counters since start-up.

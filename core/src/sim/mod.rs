@@ -32,10 +32,11 @@ pub use experiments::placement::{PartitionsRow, TokensRow};
 pub use experiments::{gossip, growth, pair, soak};
 pub use playback::{player, script};
 pub use schedule::action::{
-    Action, ClientOperation, CrashEffect, DiskFault, LayoutChange, MessageFault, Network, RequestOptions, Setting,
+    Action, ClientOperation, CrashEffect, DiskFault, MessageFault, Network, RequestOptions, Setting,
 };
 pub use schedule::consistency::ConsistencyOptions;
 pub use schedule::file::Recorded;
+pub use schedule::layout_change::LayoutChange;
 pub use schedule::program::ProgramCommand;
 pub use schedule::strong_operation::StrongOperation;
 pub use schedule::workload::{Popularity, Workload};

@@ -86,7 +86,7 @@ impl LiveMessage {
     }
 }
 
-/// The serving node, and the settings that are constant while it runs.
+/// The serving node and its settings. A change of the replication updates it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ServerView {
     /// The node.

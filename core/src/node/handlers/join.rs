@@ -90,6 +90,7 @@ impl<S: Storage> Node<S> {
                 self.mint_actor(self.local_store.change_cluster());
             }
             self.local_store.enter_cluster(self.context.now());
+            self.context.start.adopt_replication(layout.chain.last());
             let history = History::from_gossip(&layout, &self.context.start.config.cluster);
             self.enter_cluster(Identity { cluster, secret }, history);
             self.context.effects.event_as_cause(|| EventKind::JoinedCluster { cluster, through: from.clone() });

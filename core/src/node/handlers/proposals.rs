@@ -6,7 +6,7 @@ use core::time::Duration;
 use crate::id::{NodeId, Token};
 use crate::layout::{Change, ChangeError, ExclusionReason, Layout, PaxosMessage, PaxosPayload, Step};
 use crate::message::NodeMessage;
-use crate::node::layout_requests::respond;
+use crate::node::layout_requests::{Wanted, respond};
 use crate::node::{LayoutRequest, Node, reconciler};
 use crate::planted::planted;
 use crate::storage::Storage;
@@ -14,13 +14,31 @@ use crate::storage::Storage;
 impl<S: Storage> Node<S> {
     /// Handles an operator's layout request. A forced change applies immediately; others wait for the owners' decision.
     pub(super) fn on_layout_request(&mut self, token: Token, request: LayoutRequest) {
-        if !self.context.has_cluster() || self.layouts.newest().is_empty() {
-            respond(&mut self.context, token, Err(ChangeError::NoCluster));
-        } else if let LayoutRequest::Force { changes } = &request {
-            let result = self.plan_force(changes).map(|layout| self.follow(layout));
-            respond(&mut self.context, token, result);
+        match request {
+            LayoutRequest::Changes { base, changes } => {
+                self.queue_layout_request(token, Wanted::Changes { base, set: changes.into() });
+            }
+            LayoutRequest::Revert => self.queue_layout_request(token, Wanted::Revert),
+            LayoutRequest::Force { changes } => {
+                let layout = self.check_cluster().and_then(|()| self.plan_force(&changes));
+                let result = layout.map(|layout| self.follow(layout));
+                respond(&mut self.context, token, result);
+            }
+        }
+    }
+
+    pub(in crate::node) fn queue_layout_request(&mut self, token: Token, request: Wanted) {
+        match self.check_cluster() {
+            Ok(()) => self.consensus.request(&mut self.context, token, request),
+            Err(error) => respond(&mut self.context, token, Err(error)),
+        }
+    }
+
+    fn check_cluster(&self) -> Result<(), ChangeError> {
+        if self.context.has_cluster() && !self.layouts.newest().is_empty() {
+            Ok(())
         } else {
-            self.consensus.request(&mut self.context, token, request);
+            Err(ChangeError::NoCluster)
         }
     }
 
@@ -81,7 +99,7 @@ impl<S: Storage> Node<S> {
             let change = self.group.reopen(membership.me(), layout);
             return self.reconciler.layout_when_due(context, history, change.as_slice(), Duration::ZERO);
         };
-        let mut changes = self.reconciler.changes(context, membership, layout, &self.peer_stores);
+        let mut changes = self.reconciler.changes(context, membership, history, &self.peer_stores);
         changes.extend(self.versions.raise_when_due(context, membership, history));
         changes.extend(self.group.next_change(context, membership, layout));
         let next = self.reconciler.layout_when_due(context, history, &changes, stagger);

@@ -100,9 +100,9 @@ impl Repairs {
     /// the object is lost until a client rewrites it.
     fn evaluate<S: Storage>(&mut self, context: &mut Context<S>, key: &Key) {
         let (Some(routing), Some(heal)) = (&context.routing, self.0.get(key)) else { return };
-        let replication = routing.config.replication;
-        let owners =
-            routing.rings.reading(Position::of(key).slice()).ring.preference_list(Position::of(key)).primaries();
+        let reading = routing.rings.reading(Position::of(key).slice());
+        let (replication, owners) =
+            (reading.replication(), reading.ring.preference_list(Position::of(key)).primaries());
         let least = usize::from(replication.r.get().min(replication.w.get())).min(owners.len());
         let others: Vec<&NodeId> = owners.iter().filter(|node| **node != routing.me).collect();
         let needed = (owners.len() + 1 - least).min(others.len()).max(1);

@@ -16,13 +16,13 @@ use super::{probes, pushes};
 use crate::event::EventKind;
 use crate::hash::{Position, Slice};
 use crate::id::{Key, NodeId, RequestId};
+use crate::layout::Active;
 use crate::layout::LayoutId;
 use crate::limits;
 use crate::message::{Rejection, ReplicaResponse, ShardMessage};
 use crate::node::{FromShard, RoutingSnapshot};
 use crate::planted::planted;
 use crate::prefetch::POLL_INTERVAL;
-use crate::ring::Ring;
 use crate::shard::load_queue::Waiter;
 use crate::shard::replica::RequestHeader;
 use crate::shard::store::{Context, hint_rows, rows};
@@ -228,9 +228,8 @@ impl HintedHandoff {
         let Some(routing) = context.routing.clone() else { return };
         let sent = &self.sent[place];
         let at = Position::of(&sent.key);
-        let w = usize::from(routing.config.replication.w.get());
-        let has_quorum = |ring: &Ring| {
-            let owners = ring.preference_list(at).primaries();
+        let has_quorum = |active: &Active| {
+            let (owners, w) = (active.ring.preference_list(at).primaries(), usize::from(active.replication().w.get()));
             owners.iter().filter(|owner| sent.acked.contains(*owner)).count() >= w.min(owners.len())
         };
         let Ok((target, _)) = hint_rows::read_place(place) else { return };
@@ -238,7 +237,7 @@ impl HintedHandoff {
         let is_home = sent.acked.contains(&target)
             && list.primaries().contains(&target)
             && hint_rows::read_row(place, &sent.row).is_ok_and(|hint| hint.owners == hint_rows::owners_hash(&list));
-        let is_delivered = is_home || routing.rings.writing(at.slice()).iter().all(|active| has_quorum(&active.ring));
+        let is_delivered = is_home || routing.rings.writing(at.slice()).iter().all(|active| has_quorum(active));
         if !is_delivered {
             return;
         }

@@ -227,7 +227,7 @@ impl Leftovers {
                 let live = owners.iter().filter(|node| !routing.down.contains(*node)).cloned().collect();
                 let all = routing.rings.ring().preference_list(*at).primaries();
                 let confirmations = all.len() - owners.len();
-                if confirmations >= usize::from(routing.config.replication.w.get()).min(all.len()) {
+                if confirmations >= usize::from(routing.rings.replication().w.get()).min(all.len()) {
                     *owners = live;
                 }
             }

@@ -10,6 +10,7 @@ mod expiry;
 mod gc_agreement;
 mod gc_survey;
 mod hinted_handoff;
+mod indexing;
 mod inventory;
 mod job;
 mod leftovers;
@@ -131,4 +132,5 @@ jobs! {
     leftovers: leftovers::Leftovers,
     clocks: clocks::ClockPolls,
     expiry: expiry::ExpiryScan,
+    indexing: indexing::Indexing,
 }

@@ -69,19 +69,20 @@ pub(super) fn missing_sources(
         let others: Vec<&NodeId> = primaries.iter().filter(|node| *node != me && !has_left(node)).collect();
         let remaining = others.iter().filter(|node| !is_lost(routing, reading, node)).count();
         let sources = Sources { owners: primaries.len(), others: others.len(), remaining };
-        let replication = routing.config.replication;
-        let needed = if is_kept { sources.needed_beside_own(replication) } else { sources.needed(replication) };
+        let has_own = is_kept && primaries.contains(me);
+        let needed = sources.needed(reading.replication(), has_own, rings.fences_pulls(reading.id.version));
         let done = others.iter().filter(|node| gave.synced.contains(**node)).count();
         if done >= needed || others.iter().all(|node| has_given(node)) {
             continue;
         }
         let may_give = |node: &&&NodeId| gave.synced.contains(**node) || !routing.down.contains(**node);
-        let former = rings.owners_before(me, store, at).filter(|_| !is_kept);
+        let former = rings.layout_before(me, store, at).filter(|_| !is_kept);
         let former = former.filter(|_| others.iter().filter(may_give).count() < needed);
-        if let Some(former) = former {
-            let has_all_of_before = intersects_all_quorums(routing, gave, primaries, former);
+        if let Some(before) = former {
+            let former = before.ring.preference_list(at).primaries();
+            let has_all_of_before = intersects_all_quorums(before, gave, primaries, former);
             // One more than `done`, because this store counts too.
-            if has_all_of_before && done + 1 + min_quorum(routing, primaries) > primaries.len() {
+            if has_all_of_before && done + 1 + min_quorum(reading, primaries) > primaries.len() {
                 continue;
             }
             if !has_all_of_before {
@@ -98,24 +99,19 @@ pub(super) fn missing_sources(
     missing
 }
 
-/// Returns the minimum number of these owners in any quorum.
-fn min_quorum(routing: &RoutingSnapshot, owners: &[NodeId]) -> usize {
-    let replication = routing.config.replication;
+/// Returns the minimum number of these owners in any quorum of their layout.
+fn min_quorum(layout: &Active, owners: &[NodeId]) -> usize {
+    let replication = layout.replication();
     usize::from(replication.r.min(replication.w).get()).min(owners.len())
 }
 
 /// Returns true if the completed sources intersect every quorum of the former owners. A current owner sends everything;
 /// the others send the objects that they no longer own.
-fn intersects_all_quorums(
-    routing: &RoutingSnapshot,
-    sources: &Completed,
-    owners: &[NodeId],
-    former: &[NodeId],
-) -> bool {
+fn intersects_all_quorums(before: &Active, sources: &Completed, owners: &[NodeId], former: &[NodeId]) -> bool {
     let gave = |node: &&NodeId| {
         if owners.contains(node) { sources.synced.contains(*node) } else { sources.former.contains(*node) }
     };
-    former.iter().filter(gave).count() + min_quorum(routing, former) > former.len()
+    former.iter().filter(gave).count() + min_quorum(before, former) > former.len()
 }
 
 /// Returns true if an owner is down and excluded by the newest layout.

@@ -1,6 +1,6 @@
 //! Rebalancing on a new owner, which pulls objects slice by slice and page by page. Its sources are the owners that
 //! serve reads, and they keep serving meanwhile. Pages are merged rather than overwritten, so duplicate pages and
-//! restarted pulls are harmless. The node does not pull arcs that it has owned throughout.
+//! restarted pulls are harmless. The node does not pull arcs that it has owned throughout, unless their quorums change.
 //!
 //! A slice is synced once, for every new arc, enough of those owners have sent all they hold to intersect every earlier
 //! write quorum and every earlier read quorum. Each source has acknowledged the newest layout, and from then on rejects

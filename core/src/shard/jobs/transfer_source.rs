@@ -39,6 +39,9 @@ pub(super) fn serve_pull<S: Storage>(
 ) {
     let RequestHeader { from, request, layout } = header;
     let result = context.check_layout(from, layout).and_then(|()| {
+        if context.routing().rings.fences_pulls(wanted.under) {
+            context.check_reading(from, slice, wanted.under)?;
+        }
         let is_needed = is_needed_under(context, slice, wanted.under);
         let gives = wanted.bare || context.is_synced_under(slice, wanted.under);
         planted!(context.bugs(), ReadUnsynced, gives = true);

@@ -6,29 +6,33 @@
 //!
 //! A page is a quorum read: the same fences apply, only synced owners respond, and every live owner is queried. So a
 //! key that exists throughout appears on the page, no matter how far each owner has scanned.
+//!
+//! A sorted listing uses two more kinds of page: a run of the key index, and the objects at given positions.
 
+mod index_scan;
 mod owner;
 mod page;
 
 use alloc::boxed::Box;
 use alloc::collections::BTreeMap;
+use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
 use core::time::Duration;
 
-pub(super) use self::owner::prefetch;
 use self::owner::{ListQuery, serve};
+pub(super) use self::owner::{prefetch, scans_ring};
 use self::page::{Object, Part, Verdict, evaluate};
 use super::clocks;
 use super::interface::Output;
 use super::store::Context;
 use crate::causality::SiblingSet;
 use crate::cluster_version::ClusterVersion;
-use crate::hash::{Position, Slice};
+use crate::hash::{Position, SLICES, Slice};
 use crate::id::{Key, NodeId, RequestId, Token};
 use crate::limits;
-use crate::listing::{Detail, ListError, ListPage, ListRequest, ListedKey};
-use crate::message::{ListFilter, ListMessage, ListPart, ListResponse, Rejection, ShardMessage};
+use crate::listing::{Detail, ListError, ListPage, ListRequest, ListedKey, Scope};
+use crate::message::{IndexRun, ListFilter, ListMessage, ListPart, ListResponse, Listed, Rejection, ShardMessage};
 use crate::node::{FromShard, RoutingSnapshot};
 use crate::planted::planted;
 use crate::sorted::SortedSet;
@@ -66,6 +70,8 @@ enum State {
     Deferred,
     Responded,
     Failed,
+    /// The owner has not finished its key index of the slice.
+    Unindexed,
 }
 
 /// A page in progress.
@@ -73,7 +79,10 @@ enum State {
 struct Listing {
     token: Token,
     request: ListRequest,
+    scope: Scope,
     parts: Vec<Part>,
+    /// The responses to an index scan.
+    runs: Vec<IndexRun>,
     queries: Vec<SentQuery>,
     /// True once all owners are queried, not just the lead of each part.
     queries_all: bool,
@@ -97,13 +106,23 @@ impl Listings {
     }
 
     /// Starts a page for a client.
-    pub(super) fn begin<S: Storage>(&mut self, context: &mut Context<S>, token: Token, request: ListRequest) {
+    pub(super) fn begin<S: Storage>(
+        &mut self,
+        context: &mut Context<S>,
+        token: Token,
+        request: ListRequest,
+        scope: Scope,
+    ) {
+        let is_ring = scope == Scope::Ring;
+        let (needed, pages_max) = match is_ring {
+            true => (ClusterVersion::DEADLINES, limits::LISTINGS_MAX),
+            false => (ClusterVersion::KEY_INDEX, limits::SORTED_LISTINGS_MAX * usize::from(SLICES)),
+        };
+        let pages = self.0.iter().filter(|listing| (listing.scope == Scope::Ring) == is_ring).count();
         let error = match &context.routing {
             None => Some(ListError::NotReady { reason: String::from("it is not a member of a cluster yet") }),
-            Some(routing) if routing.rings.layout().cluster_version() < ClusterVersion::DEADLINES => {
-                Some(ListError::UpgradeUnfinished)
-            }
-            Some(_) if self.0.len() >= limits::LISTINGS_MAX => Some(ListError::Overloaded),
+            Some(routing) if routing.rings.layout().cluster_version() < needed => Some(ListError::UpgradeUnfinished),
+            Some(_) if pages >= pages_max => Some(ListError::Overloaded),
             Some(_) => None,
         };
         if let Some(error) = error {
@@ -114,7 +133,9 @@ impl Listings {
         let mut listing = Listing {
             token,
             request,
+            scope,
             parts: Vec::new(),
+            runs: Vec::new(),
             queries: Vec::new(),
             queries_all: false,
             deadline: now + timeout,
@@ -154,7 +175,7 @@ impl Listings {
     /// Retries unanswered queries, and ends pages that have timed out.
     pub(super) fn on_time<S: Storage>(&mut self, context: &mut Context<S>) {
         let now = context.effects.now;
-        if !self.0.is_empty() {
+        if self.due().is_some_and(|due| due <= now) {
             self.with_each(context, |listing| listing.due() <= now, Listing::on_time);
         }
     }
@@ -217,9 +238,12 @@ impl Listing {
     /// Starts the page over with the current owners: queries the lead of each part, preferably this node.
     fn restart<S: Storage>(&mut self, context: &mut Context<S>) {
         let (now, routing) = (context.effects.now, context.routing().clone());
-        self.parts = Part::all(&routing.rings, self.request.slice(), self.request.from);
+        self.parts = Part::all(&routing.rings, self.request.from, &self.scope);
         self.queries.clear();
-        (self.queries_all, self.interval) = (false, RETRY_INTERVAL);
+        self.runs.clear();
+        // For a few keys without values, a lead would cost a round trip and save nothing.
+        self.queries_all = self.scope != Scope::Ring && self.request.detail != Detail::Values;
+        self.interval = RETRY_INTERVAL;
         // Values may take long on a slow link, and every other owner would send them too.
         let for_values =
             if self.request.detail == Detail::Values { self.deadline.since(now) / 2 } else { Duration::ZERO };
@@ -227,7 +251,9 @@ impl Listing {
         context.flow.late_leads.retain(|_, at| now.since(*at) < LATE_LEAD_AVOIDED_FOR);
         let late = context.flow.late_leads.clone();
         let leads = |node: &NodeId, part: &Part| lead_of(&routing, part, &late) == Some(node);
-        self.send_queries(context, &routing, leads);
+        if !self.queries_all {
+            self.send_queries(context, &routing, leads);
+        }
         self.advance(context);
     }
 
@@ -265,6 +291,13 @@ impl Listing {
 
     fn send<S: Storage>(&self, context: &mut Context<S>, routing: &RoutingSnapshot, query: &SentQuery) {
         let slice = self.request.slice();
+        let (layout, under) = (routing.rings.id, routing.rings.reads_under(slice));
+        let ask =
+            |wanted, parts| ShardMessage::List(ListMessage::Ask { request: query.name, layout, under, wanted, parts });
+        if let Scope::Index(range) = &self.scope {
+            let wanted = ListFilter::of_range(range, index_scan::rows_per_owner(&self.parts, self.request.rows_max));
+            return context.send(query.node.clone(), slice, ask(wanted, Vec::new()));
+        }
         let part = |index: &usize| {
             let part = self.parts.get(*index)?;
             // Sums cover only dots, so an owner with the same sum may still have a value that the lead has dropped.
@@ -283,9 +316,7 @@ impl Listing {
             values: self.request.detail == Detail::Values,
             rows_max: self.request.rows_max,
         };
-        let (layout, under) = (routing.rings.id, routing.rings.reads_under(slice));
-        let message = ListMessage::Ask { request: query.name, layout, under, wanted, parts };
-        context.send(query.node.clone(), slice, ShardMessage::List(message));
+        context.send(query.node.clone(), slice, ask(wanted, parts));
     }
 
     fn on_response<S: Storage>(
@@ -301,6 +332,14 @@ impl Listing {
             return;
         }
         match result {
+            Ok(response) if matches!(self.scope, Scope::Index(_)) => match response.into_run(self.request.slice()) {
+                Some(run) => {
+                    query.state = State::Responded;
+                    query.parts.iter().for_each(|index| self.parts[*index].take(from, Listed::Same));
+                    self.runs.push(run);
+                }
+                None => query.state = State::Unindexed,
+            },
             Ok(response) => {
                 query.state = State::Responded;
                 self.rows = self.rows.max(response.rows);
@@ -320,7 +359,9 @@ impl Listing {
                 query.state = State::Failed;
             }
         }
-        self.advance(context);
+        if !self.queries_all {
+            self.advance(context);
+        }
     }
 
     /// Queries all owners once the leads have responded or are late.
@@ -382,25 +423,31 @@ impl Listing {
     /// Returns the response for the client, or `None` while the outcome may still improve.
     fn outcome<S: Storage>(&self, context: &Context<S>) -> Option<Result<ListPage, ListError>> {
         let routing = context.routing();
-        let needed = routing.config.replication.r.get();
+        let needed = routing.rings.reading(self.request.slice()).replication().r.get();
         let timed_out = context.effects.now >= self.deadline;
         let may_respond = |part: &Part, node: &NodeId| {
             let failed = |query: &SentQuery| {
                 let is_about = self.parts.iter().position(|other| other.first == part.first);
                 let is_about = is_about.is_some_and(|index| query.parts.contains(&index));
-                query.node == *node && is_about && matches!(query.state, State::Failed | State::Responded)
+                query.node == *node && is_about && !matches!(query.state, State::Waiting | State::Deferred)
             };
             !timed_out && is_up(routing, node) && !self.queries.iter().any(failed)
         };
         let slice = self.request.slice();
         let now = listing_time(context);
         let lacks_value = |set: &SiblingSet| set.lacks_value(now.max(context.horizon_of(slice, [set])));
-        match evaluate(&self.parts, usize::from(needed), may_respond, lacks_value, context.bugs()) {
-            Verdict::Open => None,
-            Verdict::Missed { able, missing } => {
-                let able = u8::try_from(able).unwrap_or(u8::MAX);
-                Some(Err(ListError::QuorumNotMet { able, needed, missing }))
+        let verdict = match &self.scope {
+            Scope::Index(range) => {
+                match self.parts.iter().find_map(|part| part.shortfall(needed.into(), may_respond)) {
+                    Some(verdict) => verdict,
+                    None => return Some(Ok(index_scan::merge(slice, range, &self.runs, context.bugs()))),
+                }
             }
+            _ => evaluate(&self.parts, usize::from(needed), may_respond, lacks_value, context.bugs()),
+        };
+        match verdict {
+            Verdict::Open => None,
+            Verdict::Missed { able, missing } => Some(Err(self.missed_quorum(able, needed, missing))),
             Verdict::Page { objects, .. } if depends_on_unchecked_clock(context, objects.values()) => {
                 timed_out.then(|| Err(ListError::NotReady { reason: String::from(clocks::UNCHECKED) }))
             }
@@ -410,6 +457,20 @@ impl Listing {
                 Some(Ok(ListPage { found, upto, rows: self.rows, bytes: self.bytes }))
             }
         }
+    }
+
+    fn missed_quorum(&self, able: usize, needed: u8, missing: Vec<NodeId>) -> ListError {
+        let is_indexing = |query: &&SentQuery| query.state == State::Unindexed && missing.contains(&query.node);
+        let indexing: Vec<&str> = self.queries.iter().filter(is_indexing).map(|query| query.node.as_str()).collect();
+        if !indexing.is_empty() && able + indexing.len() >= usize::from(needed).min(able + missing.len()) {
+            let nodes = indexing.join(", ");
+            let reason = format!(
+                "the key index is still being built on {nodes}, where `quorate status` shows the progress. Retry later, \
+                 or list in ring order"
+            );
+            return ListError::NotReady { reason };
+        }
+        ListError::QuorumNotMet { able: u8::try_from(able).unwrap_or(u8::MAX), needed, missing }
     }
 
     /// Returns the client's view of a key at wall-clock time `now`, or `None` if it has no value then. A lost key is

@@ -1,5 +1,5 @@
 //! The owner's side of a list, which is stateless. For each requested part of a slice it returns the objects, or
-//! confirms that they match another owner's.
+//! confirms that they match another owner's. It finds the few keys of a narrow prefix in the key index.
 
 use alloc::vec::Vec;
 
@@ -8,6 +8,7 @@ use crate::hash::{Position, Slice};
 use crate::id::{Key, NodeId, RequestId};
 use crate::layout::LayoutId;
 use crate::limits;
+use crate::listing::KeyRange;
 use crate::merkle::{Arcs, Sum, TreeNode};
 use crate::message::{ListFilter, ListMessage, ListPart, ListResponse, Listed, Rejection, ShardMessage};
 use crate::planted::planted;
@@ -27,23 +28,68 @@ pub(super) struct ListQuery {
     pub(super) parts: Vec<ListPart>,
 }
 
+const NARROW: PageLimit = PageLimit { rows: limits::NARROW_PREFIX_ROWS_MAX, bytes: limits::PAGE_BYTES_MAX };
+
+/// Returns true if a message belongs to a listing that reads all objects of one slice after another.
+pub(in crate::shard) fn scans_ring(message: &ListMessage) -> bool {
+    matches!(message, ListMessage::Ask { wanted, parts, .. }
+        if wanted.prefix.is_empty() && parts.iter().any(|part| part.first < part.last))
+}
+
+fn run_limit(wanted: &ListFilter) -> PageLimit {
+    PageLimit { rows: wanted.rows_max.clamp(1, limits::INDEX_RUN_ROWS_MAX), bytes: limits::INDEX_RUN_BYTES_MAX }
+}
+
+/// Returns all keys of a slice with a prefix, in ring order, if the index shows that they are few.
+fn narrow_keys<S: Storage>(context: &Context<S>, slice: Slice, prefix: &str) -> Option<Vec<Key>> {
+    if prefix.is_empty() {
+        return None;
+    }
+    let run = context.peek_index(slice, &KeyRange::with_prefix(prefix), NARROW).ok()??;
+    let mut keys = run.is_finished.then_some(run.keys)?;
+    keys.sort_by_key(Position::of);
+    Some(keys)
+}
+
+/// Returns the keys in a range, of keys in ring order.
+fn within(keys: &[Key], range: PositionRange) -> &[Key] {
+    let keys = &keys[keys.partition_point(|key| Position::of(key) < range.first)..];
+    &keys[..keys.partition_point(|key| Position::of(key) <= range.last)]
+}
+
 /// Prefetches what [`serve`] reads for a message.
 pub(in crate::shard) fn prefetch<S: Storage>(context: &Context<S>, slice: Slice, message: &ListMessage) {
     let ListMessage::Ask { wanted, parts, .. } = message else { return };
+    if parts.is_empty() {
+        return drop(wanted.range().map(|range| context.peek_index(slice, &range, run_limit(wanted))));
+    }
+    let rows = wanted.rows_max.clamp(1, limits::STEP_ROWS_MAX);
+    if let Some(keys) = narrow_keys(context, slice, &wanted.prefix) {
+        return context.prefetch_page_of(parts.iter().flat_map(|part| within(&keys, part.range())), rows);
+    }
     let differs = |part: &&ListPart| {
-        part.known.is_none_or(|known| known != context.prefetch_sums(slice, &Arcs::of(part.range())))
+        let known = part.known.filter(|_| part.first < part.last);
+        known.is_none_or(|known| known != context.prefetch_sums(slice, &Arcs::of(part.range())))
     };
     let ranges = parts.iter().filter(differs).map(ListPart::range);
-    context.prefetch_ranges(slice, ranges, wanted.rows_max.clamp(1, limits::STEP_ROWS_MAX));
+    context.prefetch_ranges(slice, ranges, rows);
 }
 
 /// Responds to a query once everything in the response is durable.
 pub(super) fn serve<S: Storage>(context: &mut Context<S>, from: &NodeId, slice: Slice, query: &ListQuery) {
-    let (Some(first), Some(last)) = (query.parts.first(), query.parts.last()) else { return };
-    let range = PositionRange { first: first.first, last: last.last };
     let result = respond(context, from, slice, query);
     let response = ShardMessage::List(ListMessage::Answer { request: query.request, result });
-    context.send_range_once_durable(from.clone(), range, response);
+    match query.parts.first().zip(query.parts.last()) {
+        Some((first, last)) => {
+            context.send_range_once_durable(
+                from.clone(),
+                PositionRange { first: first.first, last: last.last },
+                response,
+            );
+        }
+        // An index scan only names keys to read.
+        None => context.send(from.clone(), slice, response),
+    }
 }
 
 fn respond<S: Storage>(
@@ -59,8 +105,13 @@ fn respond<S: Storage>(
     if !is_synced {
         return Err(Rejection::NotSynced);
     }
+    if let Some(range) = query.parts.is_empty().then(|| query.wanted.range()).flatten() {
+        let run = context.scan_index(slice, &range, run_limit(&query.wanted)).map_err(Rejection::Storage)?;
+        return Ok(ListResponse::of_run(slice, run));
+    }
+    let narrow = narrow_keys(context, slice, &query.wanted.prefix);
     let rows_left = query.wanted.rows_max.clamp(1, limits::STEP_ROWS_MAX);
-    let mut reader = Reader { slice, wanted: &query.wanted, rows_left, rows: 0, bytes: 0 };
+    let mut reader = Reader { slice, wanted: &query.wanted, narrow: narrow.as_deref(), rows_left, rows: 0, bytes: 0 };
     let mut parts = Vec::new();
     for part in &query.parts {
         if reader.is_spent() {
@@ -85,6 +136,9 @@ fn respond<S: Storage>(
 struct Reader<'a> {
     slice: Slice,
     wanted: &'a ListFilter,
+    /// The result of [`narrow_keys`]. Only these are read and summed then. A sum still matches only that of the same
+    /// objects, however the other owner has chosen them.
+    narrow: Option<&'a [Key]>,
     rows_left: u32,
     rows: u32,
     bytes: u32,
@@ -96,7 +150,8 @@ impl Reader<'_> {
     }
 
     fn read<S: Storage>(&mut self, context: &mut Context<S>, part: ListPart) -> Result<Listed, StorageError> {
-        if part.known.is_some() && self.sum_of(context, part.range())? == part.known {
+        let is_scan = self.narrow.is_none() && part.first < part.last;
+        if is_scan && part.known.is_some() && self.sum_of(context, part.range())? == part.known {
             return Ok(Listed::Same);
         }
         let listed = self.list(context, part.range())?;
@@ -122,8 +177,12 @@ impl Reader<'_> {
         Ok(context.sums_on(self.slice, &Arcs::of(range), [TreeNode::ROOT])?[0])
     }
 
-    /// Lists the objects of a range, within the remaining budget.
-    fn list<S: Storage>(&mut self, context: &mut Context<S>, range: PositionRange) -> Result<Listed, StorageError> {
+    /// Scans the objects of a range, within the remaining budget. Also returns the last position scanned.
+    fn scan<S: Storage>(
+        &self,
+        context: &mut Context<S>,
+        range: PositionRange,
+    ) -> Result<(rows::Objects, Position), StorageError> {
         let (from, to) = rows::row_key_range(range);
         let limit = PageLimit { rows: self.rows_left.max(1), bytes: limits::PAGE_BYTES_MAX.saturating_sub(self.bytes) };
         let mut page = context.scan(&from, to.as_deref(), limit)?;
@@ -134,6 +193,35 @@ impl Reader<'_> {
             upto = last;
             self.complete(context, &mut page, last)?;
         }
+        Ok((page, upto))
+    }
+
+    /// Like [`Self::scan`], for the given keys only.
+    fn load<S: Storage>(
+        &self,
+        context: &mut Context<S>,
+        keys: &[Key],
+        range: PositionRange,
+    ) -> Result<(rows::Objects, Position), StorageError> {
+        let (mut page, mut bytes) = (rows::Objects::default(), self.bytes as usize);
+        let positions = within(keys, range).chunk_by(|one, next| Position::of(one) == Position::of(next));
+        for (keys, count) in positions.zip(0..) {
+            if count > 0 && (count >= self.rows_left || bytes >= limits::PAGE_BYTES_MAX as usize) {
+                return Ok((page, Position::of(&keys[0]).previous()));
+            }
+            let before = page.found.len();
+            keys.iter().try_for_each(|key| context.load_into(&mut page, key))?;
+            bytes += page.found[before..].iter().map(|object| object.bytes).sum::<usize>();
+        }
+        Ok((page, range.last))
+    }
+
+    /// Lists the objects of a range, within the remaining budget.
+    fn list<S: Storage>(&mut self, context: &mut Context<S>, range: PositionRange) -> Result<Listed, StorageError> {
+        let (mut page, mut upto) = match self.narrow {
+            Some(keys) => self.load(context, keys, range)?,
+            None => self.scan(context, range)?,
+        };
         let (mut lost, mut corrupt) = (Vec::new(), None::<Position>);
         for key in core::mem::take(&mut page.corrupt) {
             match context.surviving_versions(&key) {

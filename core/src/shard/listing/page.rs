@@ -5,10 +5,11 @@ use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 
 use crate::causality::SiblingSet;
-use crate::hash::{Position, Slice};
+use crate::hash::Position;
 use crate::id::{Key, NodeId};
 use crate::layout::Rings;
 use crate::limits;
+use crate::listing::Scope;
 use crate::merkle::Sum;
 use crate::message::Listed;
 use crate::planted::{Planted, planted};
@@ -43,9 +44,23 @@ pub(super) struct Object {
 }
 
 impl Part {
+    /// Returns the parts of a page that starts at `from`.
+    pub(super) fn all(rings: &Rings, from: Position, scope: &Scope) -> Vec<Self> {
+        match scope {
+            Scope::Ring => Self::split(rings, from, limits::LIST_PARTS_MAX),
+            Scope::Index(_) => Self::split(rings, from, usize::MAX),
+            Scope::Positions(positions) => {
+                let owners = |at| rings.reading(from.slice()).ring.preference_list(at).primaries().to_vec();
+                let part = |&at| Self { first: at, last: at, owners: owners(at), responses: Vec::new() };
+                positions.iter().map(part).collect()
+            }
+        }
+    }
+
     /// Splits a slice, starting at `from`, by the owners that serve reads. Adjacent parts with the same owners are
     /// merged.
-    pub(super) fn all(rings: &Rings, slice: Slice, from: Position) -> Vec<Self> {
+    fn split(rings: &Rings, from: Position, parts_max: usize) -> Vec<Self> {
+        let slice = from.slice();
         let mut parts: Vec<Self> = Vec::new();
         for (last, primaries) in rings.reading(slice).ring.arcs_of(slice).filter(|(last, _)| *last >= from) {
             let mut owners = primaries.to_vec();
@@ -55,7 +70,7 @@ impl Part {
                 Some(before) if before.owners == owners => before.last = last,
                 before => {
                     let first = before.map_or(from, |before| before.last.next());
-                    if parts.len() == limits::LIST_PARTS_MAX {
+                    if parts.len() == parts_max {
                         break;
                     }
                     parts.push(Self { first, last, owners, responses: Vec::new() });
@@ -90,6 +105,18 @@ impl Part {
             Listed::Objects { objects, .. } => objects.iter().any(|(_, set)| set.lacks_value(WallTime::default())),
             Listed::Same => false,
         })
+    }
+
+    /// Returns the verdict on a part that has fewer responses than `needed`, and otherwise `None`.
+    pub(super) fn shortfall(&self, needed: usize, may_respond: impl Fn(&Self, &NodeId) -> bool) -> Option<Verdict> {
+        let needed = needed.min(self.owners.len());
+        if self.responses.len() >= needed {
+            return None;
+        }
+        let is_missing = |owner: &&NodeId| !self.has_response_from(owner) && !may_respond(self, owner);
+        let missing: Vec<NodeId> = self.owners.iter().filter(is_missing).cloned().collect();
+        let able = self.owners.len() - missing.len();
+        Some(if able >= needed { Verdict::Open } else { Verdict::Missed { able, missing } })
     }
 
     /// Returns the position at which the shortest response ends.
@@ -143,15 +170,10 @@ pub(super) fn evaluate(
                 needed = part.owners.len();
             }
         }
-        if part.responses.len() < needed {
-            let is_missing = |owner: &&NodeId| !part.has_response_from(owner) && !may_respond(part, owner);
-            let missing: Vec<NodeId> = part.owners.iter().filter(is_missing).cloned().collect();
-            let able = part.owners.len() - missing.len();
-            match upto {
-                _ if able >= needed => return Verdict::Open,
-                None => return Verdict::Missed { able, missing },
-                Some(_) => break,
-            }
+        match part.shortfall(needed, &may_respond) {
+            Some(Verdict::Missed { .. }) if upto.is_some() => break,
+            Some(verdict) => return verdict,
+            None => {}
         }
         objects.extend(merged);
         upto = Some(end);

@@ -74,8 +74,8 @@ impl<S: Storage> Coordinator<'_, S> {
 
     pub(super) fn begin_confirming(&mut self, seen: Option<SiblingSet>) {
         self.operation.confirmation = Confirmation::Reading(seen.map(Box::new), self.passed_everywhere());
-        let (all, now) = (self.routing.config.replication.n.get(), self.context.effects.now);
-        let needs = Requirements { votes: all, primaries: all, kind: RoundKind::ReadBeforeWrite, sloppy: false };
+        let (all, now) = (self.view.replication().n.get(), self.context.effects.now);
+        let needs = Requirements { votes: Some(all), primaries: all, kind: RoundKind::ReadBeforeWrite, sloppy: false };
         self.begin_round(needs, Stage::Reading);
         // It ends when its first retry is due, which must leave time for the write.
         let latest = now + self.operation.deadline.since(now) / 4;

@@ -12,6 +12,7 @@ use crate::config::Replication;
 use crate::error::{FallbackNode, RequestError};
 use crate::event::{EventId, OperationKind};
 use crate::id::{NodeId, RequestId, Token};
+use crate::limits;
 use crate::planted::{Planted, planted};
 use crate::request::{Operation, Quorum, Request};
 use crate::sorted::SortedMap;
@@ -191,14 +192,12 @@ impl Coordination {
     }
 
     /// Returns the request's quorum: the client's choice, or else the cluster default.
-    pub(super) fn requirements(&self, replication: Replication) -> Requirements {
+    pub(super) fn requirements(&self) -> Requirements {
         let is_read = self.request.kind() == OperationKind::Get;
-        let default = if is_read { replication.r } else { replication.w };
-        let votes = match self.request.quorum {
-            None => default.get(),
-            Some(Quorum::Count(count)) => count,
-            Some(Quorum::All) => replication.n.get(),
-        };
+        let votes = self.request.quorum.map(|quorum| match quorum {
+            Quorum::Count(count) => count,
+            Quorum::All => limits::REPLICATION_MAX,
+        });
         Requirements {
             votes,
             // A read of all owners must find every acknowledged change, so hints alone are not enough.
@@ -215,15 +214,19 @@ impl Coordination {
     /// does. A change merges with what it misses, so it needs no more responses to read than to write.
     pub(super) fn pre_read_requirements(&self, replication: Replication, bugs: Planted) -> Requirements {
         let votes = replication.r.get();
-        let requirements =
-            Requirements { votes, primaries: 0, kind: RoundKind::ReadBeforeWrite, sloppy: self.request.sloppy };
+        let requirements = Requirements {
+            votes: Some(votes),
+            primaries: 0,
+            kind: RoundKind::ReadBeforeWrite,
+            sloppy: self.request.sloppy,
+        };
         planted!(bugs, EmptyFallbackVotes, return requirements);
         match &self.request.operation {
             _ if self.context.is_some() => requirements,
             Operation::Write { value: Content::Value(_), .. } => Requirements { primaries: 1, ..requirements },
             Operation::Change { change, .. } if !change.replace => {
-                let required = self.request.quorum.map_or(votes, |_| self.requirements(replication).votes);
-                Requirements { votes: votes.min(required), primaries: 1, ..requirements }
+                let required = self.requirements().votes.unwrap_or(votes);
+                Requirements { votes: Some(votes.min(required)), primaries: 1, ..requirements }
             }
             _ => Requirements { primaries: votes, sloppy: false, ..requirements },
         }

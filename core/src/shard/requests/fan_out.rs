@@ -40,11 +40,10 @@ const RETRY_SOON: Duration = Duration::from_millis(20);
 
 impl<S: Storage> Coordinator<'_, S> {
     pub(super) fn begin_reading(&mut self) {
-        let replication = self.routing.config.replication;
         let requirements = match self.operation.request.operation {
-            Operation::Get => self.operation.requirements(replication),
+            Operation::Get => self.operation.requirements(),
             Operation::Write { .. } | Operation::Change { .. } => {
-                self.operation.pre_read_requirements(replication, self.context.bugs())
+                self.operation.pre_read_requirements(self.view.replication(), self.context.bugs())
             }
         };
         self.begin_round(requirements, Stage::Reading);
@@ -87,11 +86,14 @@ impl<S: Storage> Coordinator<'_, S> {
 
     pub(super) fn replicate(&mut self, write: Box<Write>) {
         self.operation.may_be_stored = true;
-        let requirements = self.operation.requirements(self.routing.config.replication);
+        let requirements = self.operation.requirements();
         planted!(
             self.context.bugs(),
             AcknowledgeEarly,
-            requirements = Requirements { votes: requirements.votes.saturating_sub(1).max(1), ..requirements }
+            requirements = Requirements {
+                votes: Some(requirements.votes_under(self.view.replication()).saturating_sub(1).max(1)),
+                ..requirements
+            }
         );
         self.begin_round(requirements, |round| Stage::Writing { round, write });
     }
@@ -436,13 +438,12 @@ impl<S: Storage> Coordinator<'_, S> {
         if self.is_confirming() {
             return self.end_confirming(false);
         }
-        let replication = self.routing.config.replication;
         match &mut self.operation.stage {
             Stage::Writing { .. } if self.operation.proposal.is_some() => self.begin_reading(),
             Stage::Reading(round) if !round.replied => self.begin_reading(),
             Stage::Writing { round, write } if !round.replied && round.linger_until.is_none() => {
                 let write = write.clone();
-                let requirements = self.operation.requirements(replication);
+                let requirements = self.operation.requirements();
                 self.begin_round(requirements, |round| Stage::Writing { round, write });
             }
             Stage::Forwarded(_) => self.fail_over_forward(),

@@ -52,7 +52,7 @@ impl<S: Storage> Coordinator<'_, S> {
         matches!(self.operation.request.operation, Operation::Write { request_key: None, context: None, .. })
             && self.context.start.config.optimistic_writes
             && routing.rings.layout().cluster_version() >= ClusterVersion::PROPOSALS
-            && routing.config.replication.r.get() == 2
+            && routing.rings.replication().r.get() == 2
             && (2..=3).contains(&owners.len())
             && owners.iter().all(|owner| !routing.down.contains(owner))
             && self.context.is_synced_under(slice, routing.rings.reads_under(slice))
@@ -70,8 +70,9 @@ impl<S: Storage> Coordinator<'_, S> {
     /// for that of an acceptor.
     pub(super) fn awaits_own_vote(&self) -> bool {
         let owners = self.routing.rings.ring().preference_list(self.position()).primaries().len();
-        let requirements = self.operation.requirements(self.routing.config.replication);
-        !self.is_busy || usize::from(requirements.votes.max(requirements.primaries)) >= owners
+        let requirements = self.operation.requirements();
+        let votes = requirements.votes_under(self.routing.rings.replication());
+        !self.is_busy || usize::from(votes.max(requirements.primaries)) >= owners
     }
 
     /// Handles a response to an undecided proposal.

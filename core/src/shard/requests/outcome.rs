@@ -112,7 +112,7 @@ impl<S: Storage> Coordinator<'_, S> {
         let (routing, at, view) = (self.routing, self.position(), self.view);
         let (operation, key) = (self.operation.request.kind(), self.operation.request.key.clone());
         let Some(round) = self.operation.round() else { return };
-        let (needed, responders) = (round.votes_needed(view), round.responders(view));
+        let (needed, responders) = (round.votes_missed(view), round.responders(view));
         // The read before a write needs one owner. Mention that in the error only if no owner responded.
         let is_implied = round.requirements.kind == RoundKind::ReadBeforeWrite
             && round.requirements.primaries == 1

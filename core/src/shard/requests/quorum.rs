@@ -10,6 +10,7 @@ use core::{iter, mem};
 
 use super::retry::Retry;
 use crate::causality::SiblingSet;
+use crate::config::Replication;
 use crate::error::{FallbackNode, Responders};
 use crate::hash::Position;
 use crate::id::{NodeId, RequestId};
@@ -22,13 +23,20 @@ use crate::time::{Time, WallTime};
 /// The conditions for a quorum.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Requirements {
-    /// The number of owners that need a vote, their own or a fallback's.
-    pub(super) votes: u8,
+    /// The number of owners that need a vote, their own or a fallback's; `None` for each layout's own R or W.
+    pub(super) votes: Option<u8>,
     /// The number of owners that must respond themselves, regardless of fallbacks.
     pub(super) primaries: u8,
     pub(super) kind: RoundKind,
     /// True if fallback votes count (sloppy quorum).
     pub(super) sloppy: bool,
+}
+
+impl Requirements {
+    /// Returns the number of votes needed under a layout with this replication.
+    pub(super) fn votes_under(self, Replication { r, w, .. }: Replication) -> u8 {
+        self.votes.unwrap_or_else(|| if self.kind == RoundKind::Write { w.get() } else { r.get() })
+    }
 }
 
 /// The kind of round.
@@ -49,6 +57,8 @@ pub(super) struct Round {
     /// The id of the round. Responses to earlier rounds of the same request carry a different one.
     pub(super) id: RequestId,
     pub(super) requirements: Requirements,
+    /// The number of votes needed among the owners that serve reads.
+    votes: u8,
     /// The owners, followed by the fallbacks in the order in which they were contacted. A read uses the owners of one
     /// layout; a write uses those of all layouts that are still read.
     members: Vec<Member>,
@@ -139,6 +149,7 @@ pub(super) struct KeyRouting<'a> {
     pub(super) position: Position,
     /// The owners that serve reads.
     owners: &'a [NodeId],
+    replication: Replication,
     pub(super) down: &'a SortedSet<NodeId>,
     /// This node, which never counts as down.
     pub(super) me: &'a NodeId,
@@ -147,20 +158,26 @@ pub(super) struct KeyRouting<'a> {
 impl<'a> KeyRouting<'a> {
     pub(super) fn new(routing: &'a RoutingSnapshot, at: Position) -> Self {
         let rings = &*routing.rings;
-        let owners = rings.reading(at.slice()).ring.preference_list(at).primaries();
-        Self { rings, position: at, owners, down: &routing.down, me: &routing.me }
+        let reading = rings.reading(at.slice());
+        let (owners, replication) = (reading.ring.preference_list(at).primaries(), reading.replication());
+        Self { rings, position: at, owners, replication, down: &routing.down, me: &routing.me }
+    }
+
+    /// Returns N, R and W of the layout that serves reads.
+    pub(super) const fn replication(&self) -> Replication {
+        self.replication
     }
 
     fn is_down(&self, node: &NodeId) -> bool {
         self.down.contains(node) && node != self.me
     }
 
-    /// Yields the owners under each layout in which a write needs a quorum.
-    fn write_owner_sets(self) -> impl DoubleEndedIterator<Item = &'a [NodeId]> {
+    /// Yields the owners and the replication of each layout in which a write needs a quorum.
+    fn write_owner_sets(self) -> impl DoubleEndedIterator<Item = (&'a [NodeId], Replication)> {
         self.rings
             .writing(self.position.slice())
             .iter()
-            .map(move |active| active.ring.preference_list(self.position).primaries())
+            .map(move |active| (active.ring.preference_list(self.position).primaries(), active.replication()))
     }
 }
 
@@ -177,6 +194,7 @@ impl Round {
         Self {
             id,
             requirements,
+            votes: requirements.votes_under(view.replication),
             owners: members.len(),
             members,
             response_count: 0,
@@ -259,7 +277,7 @@ impl Round {
 
     /// Returns the number of owners that must respond for a read to meet its quorum without fallbacks.
     fn owners_needed(&self) -> usize {
-        cap_quorum(self.requirements.votes.max(self.requirements.primaries), self.owners())
+        cap_quorum(self.votes.max(self.requirements.primaries), self.owners())
     }
 
     pub(super) fn is_write(&self) -> bool {
@@ -392,7 +410,16 @@ impl Round {
 
     /// Returns the number of votes needed among the owners that serve reads, for display.
     pub(super) fn votes_needed(&self, view: KeyRouting<'_>) -> u8 {
-        to_u8(cap_quorum(self.requirements.votes, view.owners))
+        to_u8(cap_quorum(self.votes, view.owners))
+    }
+
+    /// Returns the number of votes to name in an error: those of the layout whose quorum is furthest from being met.
+    pub(super) fn votes_missed(&self, view: KeyRouting<'_>) -> u8 {
+        let sets = view.write_owner_sets().rev().filter(|_| self.is_write());
+        match sets.max_by_key(|set| self.quorum_state_among(*set, view)) {
+            Some((owners, replication)) => to_u8(cap_quorum(self.requirements.votes_under(replication), owners)),
+            None => self.votes_needed(view),
+        }
     }
 
     /// Returns the state of the quorum. A write needs a quorum under every layout that is still read.
@@ -401,7 +428,7 @@ impl Round {
             let states = view.write_owner_sets().map(|owners| self.quorum_state_among(owners, view));
             return states.max().unwrap_or(QuorumState::Missed);
         }
-        match self.quorum_state_among(view.owners, view) {
+        match self.quorum_state_among((view.owners, view.replication), view) {
             QuorumState::Met if self.is_absence_confirmed(view) => QuorumState::Met,
             QuorumState::Met if !self.has_reserve() && self.is_complete(view) => QuorumState::Missed,
             QuorumState::Met => QuorumState::Pending,
@@ -409,7 +436,11 @@ impl Round {
         }
     }
 
-    fn quorum_state_among(&self, primaries: &[NodeId], view: KeyRouting<'_>) -> QuorumState {
+    fn quorum_state_among(
+        &self,
+        (primaries, replication): (&[NodeId], Replication),
+        view: KeyRouting<'_>,
+    ) -> QuorumState {
         let (mut responded, mut may_respond, mut covered, mut may_be_covered) = (0, 0, 0, 0);
         for owner in primaries {
             let member = self.member(owner);
@@ -426,8 +457,8 @@ impl Round {
             covered += usize::from(substitute.has_voted());
             may_be_covered += usize::from(substitute.has_voted() || substitute.is_awaited(view));
         }
-        let (votes, owners) =
-            (cap_quorum(self.requirements.votes, primaries), cap_quorum(self.requirements.primaries, primaries));
+        let votes = cap_quorum(self.requirements.votes_under(replication), primaries);
+        let owners = cap_quorum(self.requirements.primaries, primaries);
         if covered >= votes && responded >= owners {
             QuorumState::Met
         } else if may_be_covered < votes || may_respond < owners {
@@ -466,7 +497,7 @@ impl Round {
             return self.is_dropped_everywhere(view);
         }
         let owners = view.owners.iter().filter(|owner| self.has_voted(owner)).count();
-        owners >= cap_quorum(self.requirements.votes, view.owners)
+        owners >= cap_quorum(self.votes, view.owners)
             || self.merged().resolved(self.expiry_check_time, false).value_count() > 0
     }
 
@@ -501,7 +532,7 @@ impl Round {
         };
         if !self.is_write() {
             let owners = self.owners().iter().filter(|owner| serves(owner)).count();
-            if owners >= cap_quorum(self.requirements.votes, self.owners()) || !is_missing() {
+            if owners >= cap_quorum(self.votes, self.owners()) || !is_missing() {
                 return Vec::new();
             }
         }
@@ -560,11 +591,11 @@ impl Round {
         let down = self.owners().iter().filter(|owner| owner.state == State::Pending && view.is_down(&owner.node));
         failed.extend(down.map(|owner| owner.node.clone()));
         let mut fallbacks = self.voting_fallbacks();
-        for owners in view.write_owner_sets().filter(|_| self.is_write()) {
+        for (owners, replication) in view.write_owner_sets().filter(|_| self.is_write()) {
             let covered = owners.iter().filter(|owner| self.is_covered(owner)).count();
             let needed = self
                 .substitutes(owners, view)
-                .take(cap_quorum(self.requirements.votes, owners).saturating_sub(covered));
+                .take(cap_quorum(self.requirements.votes_under(replication), owners).saturating_sub(covered));
             let voted = needed.filter(|(_, substitute)| substitute.has_voted());
             fallbacks
                 .extend(voted.map(|(owner, by)| FallbackNode { fallback: by.node.clone(), target: owner.clone() }));
@@ -594,7 +625,7 @@ impl Round {
 /// Returns the owners under all layouts that are still read, newest layout first.
 fn write_owners(view: KeyRouting<'_>) -> Vec<Member> {
     let mut owners: Vec<Member> = Vec::with_capacity(view.owners.len());
-    for node in view.write_owner_sets().rev().flatten() {
+    for node in view.write_owner_sets().rev().flat_map(|(owners, _)| owners) {
         if owners.iter().all(|owner| owner.node != *node) {
             owners.push(Member::new(node, None));
         }

@@ -66,7 +66,12 @@ impl SharedState {
             );
             return Err(RequestError::NotReady { reason });
         };
-        request.validate(routing.config.replication.n.get(), context.start.config.value_bytes_max)?;
+        // Once N can differ between nodes, a forwarded request or a primary quorum of "all" may rest on another one.
+        let replicas = routing.rings.replication_max().n.get();
+        let any =
+            if routing.rings.layout().bootstrap_replication().is_some() { limits::REPLICATION_MAX } else { replicas };
+        let votes = if matches!(origin, Origin::Peer { .. }) { any } else { replicas };
+        request.validate_within(votes, any, context.start.config.value_bytes_max)?;
         if !has_capacity {
             return Err(RequestError::Overloaded);
         }

@@ -10,6 +10,7 @@ use super::by_slice::BySlice;
 use super::gc_backlog::Waiting;
 use super::hint_rows::Hints;
 use super::horizon_rows::{self, Horizons};
+use super::key_index::KeyIndex;
 use super::long_keys::LongKeys;
 use super::marks::{Marks, SyncMark};
 use super::slice_tree::SliceTree;
@@ -74,6 +75,9 @@ pub(in crate::shard) struct Context<S> {
     pub(super) trees: BySlice<SliceTree>,
     /// Slices whose trees are being rebuilt.
     pub(super) broken: SortedSet<Slice>,
+    pub(super) key_indexes: BySlice<KeyIndex>,
+    /// Slices whose key indexes are incomplete.
+    pub(super) unindexed: SortedSet<Slice>,
     pub(super) holds_data: bool,
     /// Corrupt objects with no readable replica on any other owner, each with its surviving versions.
     pub(super) lost: SortedMap<Key, SiblingSet>,
@@ -113,6 +117,8 @@ impl<S: Storage> Context<S> {
             hints,
             broken: rows.trees.iter().filter(|(_, tree)| !tree.is_whole()).map(|(slice, _)| slice).collect(),
             trees: rows.trees,
+            unindexed: rows.key_indexes.iter().filter(|(_, index)| !index.is_whole()).map(|(slice, _)| slice).collect(),
+            key_indexes: rows.key_indexes,
             holds_data: rows.holds_data,
             lost: SortedMap::new(),
             start,

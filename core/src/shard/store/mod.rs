@@ -1,5 +1,5 @@
-//! All access to a shard's stored state: objects, hints, Merkle trees, marks and dot leases. It always merges rather
-//! than overwrites, and makes no routing decisions.
+//! All access to a shard's stored state: objects, hints, Merkle trees, indexes, marks and dot leases. It always merges
+//! rather than overwrites, and makes no routing decisions.
 //!
 //! Responses that expose or acknowledge a write wait in `barrier` until the runtime reports the write durable.
 
@@ -14,6 +14,7 @@ pub(super) mod hint_rows;
 mod hints;
 mod horizon_rows;
 mod horizons;
+pub(super) mod key_index;
 mod long_keys;
 mod lost;
 pub(super) mod marks;

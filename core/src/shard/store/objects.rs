@@ -54,6 +54,18 @@ impl<S: Storage> Context<S> {
         Ok(page)
     }
 
+    /// Adds a key's object to a page, as [`Self::scan`] would.
+    pub(in crate::shard) fn load_into(&mut self, page: &mut rows::Objects, key: &Key) -> Result<(), StorageError> {
+        match rows::load_object(&self.storage, key) {
+            Err(StorageError::Corrupt(_)) => {
+                self.queue_task(Task::Repair(key.clone()));
+                page.corrupt.push(key.clone());
+            }
+            object => page.found.extend(object?),
+        }
+        Ok(())
+    }
+
     /// Like [`Self::scan`], but does not repair corrupt objects.
     pub(in crate::shard) fn peek_page(
         &self,

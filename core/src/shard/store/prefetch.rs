@@ -33,6 +33,18 @@ impl<S: Storage> Context<S> {
         }
     }
 
+    /// Prefetches the first keys, as many as fit in a page. A row that is not loaded yet is assumed to be as large as the
+    /// last one that is.
+    pub(in crate::shard) fn prefetch_page_of<'a>(&self, keys: impl Iterator<Item = &'a Key>, rows: u32) {
+        let (mut left, mut size) = (limits::PAGE_BYTES_MAX as usize, limits::PAGE_BYTES_MAX as usize / 8);
+        for key in keys.take(rows as usize) {
+            let row = rows::with_object_key(key, |place| self.storage.get(Space::Objects, place));
+            size = row.ok().flatten().map_or(size, |row| row.len());
+            let Some(rest) = left.checked_sub(size) else { return };
+            left = rest;
+        }
+    }
+
     pub(in crate::shard) fn prefetch_hint(&self, target: &NodeId, key: &Key) {
         let _ = self.storage.get(Space::Hints, &hint_rows::place(target, key));
     }

@@ -286,6 +286,15 @@ pub(crate) fn load<S: Storage>(storage: &S, key: &Key) -> Result<SiblingSet, Sto
     })
 }
 
+/// Like [`load`], but tells an absent object from an empty one.
+pub(super) fn load_object<S: Storage>(storage: &S, key: &Key) -> Result<Option<Object>, StorageError> {
+    with_object_key(key, |place| {
+        let Some(row) = storage.get(Space::Objects, place)? else { return Ok(None) };
+        let (at, bytes) = (Position::of(key), place.len() + row.len());
+        Ok(Some(Object { at, key: key.clone(), set: decode(place, &row)?, bytes }))
+    })
+}
+
 /// Calls `read` with [`object_key`], without allocating that of a typical key.
 pub(super) fn with_object_key<T>(key: &Key, read: impl FnOnce(&[u8]) -> T) -> T {
     let mut buffer = [0; 64];

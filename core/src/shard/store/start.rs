@@ -1,6 +1,7 @@
 //! Loads a shard's state from its rows at start-up.
 
 use super::by_slice::BySlice;
+use super::key_index::KeyIndex;
 use super::marks::{Marks, SyncMark};
 use super::rows::{self, bounds, issuer_of, marks_key, read_synced};
 use super::slice_tree::SliceTree;
@@ -17,6 +18,7 @@ pub(super) struct Rows {
     pub(super) synced: BySlice<SyncMark>,
     pub(super) marks: BySlice<Marks>,
     pub(super) trees: BySlice<SliceTree>,
+    pub(super) key_indexes: BySlice<KeyIndex>,
     pub(super) holds_data: bool,
 }
 
@@ -24,7 +26,7 @@ impl Rows {
     pub(super) fn read<S: Storage>(storage: &S, start: &Start, now: Time) -> Result<Self, StartError> {
         let (issuers, synced) = (BySlice::new(), BySlice::new());
         let (marks, trees) = (BySlice::new(), BySlice::new());
-        let mut rows = Self { issuers, synced, marks, trees, holds_data: false };
+        let mut rows = Self { issuers, synced, marks, trees, key_indexes: BySlice::new(), holds_data: false };
         for &slice in &start.slices {
             let lease = storage.get(Space::Meta, rows::lease_key(slice).as_bytes())?;
             planted!(start.config.planted_bug(), ReuseDot, lease = None);
@@ -48,6 +50,7 @@ impl Rows {
                 page => !page?.rows.is_empty(),
             };
             rows.trees.insert(slice, SliceTree::read(storage, slice, holds_objects, now)?);
+            rows.key_indexes.insert(slice, KeyIndex::read(storage, slice, holds_objects)?);
             rows.holds_data |= holds_objects;
         }
         Ok(rows)

@@ -73,6 +73,9 @@ impl<S: Storage> Context<S> {
         rows::put_deleted(&mut batch, key, before, set);
         rows::put_expiry(&mut batch, key, before, set);
         batch.more_objects = i64::from(set.is_some()) - i64::from(!before.context().is_empty());
+        if batch.more_objects != 0 {
+            self.put_key(&mut batch, key, set.is_some());
+        }
         let (old, new) = (rows::merkle_sum(key, before), set.map_or(Sum::EMPTY, |set| rows::merkle_sum(key, set)));
         let state = &self.trees[slice];
         let mut leaf_sum = None;
@@ -115,6 +118,7 @@ impl<S: Storage> Context<S> {
         if !holds {
             return;
         }
+        self.note_object(Position::of(key).slice());
         self.effects.detail(|| EventKind::Stored { key: key.clone() });
         if !self.holds_data {
             self.holds_data = true;
@@ -160,6 +164,7 @@ impl<S: Storage> Context<S> {
             rows::put_object(&mut batch, place.clone(), set);
         }
         rows::mark_deleted(&mut batch, key, set.is_deleted());
+        self.put_key(&mut batch, key, !set.context().is_empty());
         rows::put_expiry(&mut batch, key, &SiblingSet::default(), Some(set));
         let seq = self.apply_with_tree(batch, slice, leaf.index(), leaf_sum)?;
         self.note_stored(key, seq, !set.context().is_empty());

@@ -25,7 +25,7 @@ impl Cluster {
     }
 
     /// Lists all keys page by page, rotating through the nodes in `at`.
-    fn walk(&mut self, at: &[&str], request: &ListRequest) -> Result<Vec<Key>, ListError> {
+    pub(super) fn walk(&mut self, at: &[&str], request: &ListRequest) -> Result<Vec<Key>, ListError> {
         let (mut found, mut from) = (Vec::new(), Some(Position::MIN));
         for at in at.iter().cycle() {
             let Some(begin) = from else { break };

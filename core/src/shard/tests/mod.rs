@@ -7,6 +7,7 @@ mod conflicts;
 mod expiry;
 mod forwarding;
 mod hints;
+mod key_index;
 mod listing;
 mod lost;
 mod proposals;
@@ -20,6 +21,7 @@ use alloc::format;
 use alloc::string::{String, ToString};
 use alloc::sync::Arc;
 use alloc::vec::Vec;
+use core::cell::Cell;
 use core::time::Duration;
 
 use bytes::Bytes;
@@ -37,6 +39,7 @@ use crate::layout::{Change, Layout, Rings, Role};
 use crate::listing::{ListError, ListPage};
 use crate::message::{Envelope, Message, ShardMessage};
 use crate::node::{FromShard, NodeEvent, RoutingSnapshot, ShardEvent, ToShard};
+use crate::salvage::KEY_INDEX_ROWS;
 use crate::sorted::{SortedMap, SortedSet};
 use crate::storage::{Batch, MemoryStore, Page, PageLimit, Seq, Space, Storage, StorageError};
 use crate::time::{Time, WallTime};
@@ -51,15 +54,23 @@ struct Disk {
     rows: MemoryStore,
     full: bool,
     stuck: bool,
+    /// The number of rows that reads have returned.
+    rows_read: Cell<usize>,
+    /// True if scans of the key index fail.
+    has_corrupt_index: bool,
 }
 
 impl Storage for Disk {
     fn get(&self, space: Space, key: &[u8]) -> Result<Option<Bytes>, StorageError> {
+        self.rows_read.update(|rows| rows + 1);
         self.rows.get(space, key)
     }
 
     fn scan(&self, space: Space, from: &[u8], to: Option<&[u8]>, limit: PageLimit) -> Result<Page, StorageError> {
-        self.rows.scan(space, from, to, limit)
+        if self.has_corrupt_index && from.starts_with(KEY_INDEX_ROWS) {
+            return Err(StorageError::Corrupt(String::from("a block")));
+        }
+        self.rows.scan(space, from, to, limit).inspect(|page| self.rows_read.update(|rows| rows + page.rows.len()))
     }
 
     fn apply(&mut self, batch: Batch) -> Result<Seq, StorageError> {
@@ -342,9 +353,13 @@ impl Cluster {
     }
 
     fn step(&mut self, name: &str, input: Input) {
+        self.step_with(name, |shard, now| shard.step(now, input).collect());
+    }
+
+    fn step_with(&mut self, name: &str, step: impl FnOnce(&mut Shard<Disk>, Time) -> Vec<Output>) {
         let me = node(name);
         let Some(shard) = self.shards.get_mut(&me) else { return };
-        let outputs: Vec<Output> = shard.step(self.now, input).collect();
+        let outputs = step(shard, self.now);
         for output in outputs {
             match output {
                 Output::Send { to, envelope } => {

@@ -13,6 +13,7 @@ use super::invariant::Invariant;
 use super::loss_budget::Losses;
 use super::oracle::Oracle;
 use super::rejections::Rejections;
+use super::replication::Replications;
 use super::sessions::Sessions;
 use super::verdict::{CoverageMark, Fault, Tally, Violation};
 use crate::config::Replication;
@@ -36,7 +37,7 @@ pub(crate) struct Checker {
     pub(crate) losses: Losses,
     /// The session histories of the clients, if they are tracked.
     pub(crate) sessions: Option<Box<Sessions>>,
-    pub(super) replication: Replication,
+    pub(super) replications: Replications,
     /// The ids of all observed layouts.
     pub(super) layouts: BTreeSet<LayoutId>,
     /// The latest wall-clock time that the clocks of all owners have reached.
@@ -65,7 +66,7 @@ impl Checker {
             rejections: Rejections::default(),
             losses: Losses::new(replication),
             sessions: watched.then(Box::default),
-            replication,
+            replications: Replications::new(replication),
             layouts: BTreeSet::new(),
             passed: WallTime::default(),
             clocks: ClockHistory::default(),
@@ -104,10 +105,5 @@ impl Checker {
     /// Records a violation that concerns no particular key.
     pub(crate) fn breaks(&mut self, invariant: Invariant, at: Time, detail: String) {
         self.report([Violation { invariant, at, key: None, dot: None, detail }]);
-    }
-
-    /// Returns true if read and write quorums overlap (R + W > N).
-    pub(super) fn overlapping(&self) -> bool {
-        self.replication.r.get() + self.replication.w.get() > self.replication.n.get()
     }
 }

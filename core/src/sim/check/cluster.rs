@@ -98,6 +98,7 @@ impl Checker {
             self.breaks(Invariant::OneContent, cluster.now, format!("two different layouts have version {version}"));
         }
         self.mark(CoverageMark::LayoutDecided);
+        self.note_replication(rings);
         if let Some(detail) = preference_lists::departure(rings.ring()) {
             self.breaks(Invariant::ListsFollowTokens, cluster.now, detail);
         }
@@ -105,7 +106,9 @@ impl Checker {
             let stays = |(node, role): (&NodeId, &Role)| {
                 rings.layout().role(node).is_some_and(|now| Role { store: role.store, ..now.clone() } == *role)
             };
-            before.id.version + 1 == version && before.layout().roles().all(stays)
+            before.id.version + 1 == version
+                && before.ring().n() == rings.ring().n()
+                && before.layout().roles().all(stays)
         };
         let before = cluster.rings().filter(only_joins);
         if let Some(detail) = before.and_then(|before| preference_lists::gain(before.ring(), rings.ring())) {

@@ -7,10 +7,14 @@ use alloc::vec::Vec;
 
 use super::checker::Checker;
 use crate::causality::{Dot, SiblingSet};
+use crate::cluster_version::ClusterVersion;
 use crate::config::Strategy;
+use crate::hash::Slice;
 use crate::id::{Key, NodeId};
 use crate::membership::State;
 use crate::node::Node;
+use crate::salvage::KEY_INDEX_ROWS;
+use crate::shard;
 use crate::sim::world::{Cluster, true_wall};
 use crate::storage::Space;
 use crate::strong::Strong;
@@ -131,4 +135,17 @@ pub(crate) fn diverged_replicas(cluster: &Cluster, checker: &Checker) -> Option<
 pub(crate) fn corrupt_strong_replica(cluster: &Cluster) -> Option<String> {
     let host = cluster.hosts.iter().find(|host| host.strong().is_some_and(Strong::has_corrupt_rows))?;
     Some(format!("{} still has a corrupt row of the strong keys", host.node))
+}
+
+/// Describes the first store whose key index does not match its objects, or that has one too early.
+pub(crate) fn misindexed_store(cluster: &Cluster) -> Option<String> {
+    cluster.present().find_map(|host| {
+        if host.control()?.cluster_version() < ClusterVersion::KEY_INDEX {
+            let mut rows = host.stores().into_iter().flat_map(|store| store.memory().rows(Space::Meta));
+            let has_index = rows.any(|(row, _)| row.starts_with(KEY_INDEX_ROWS));
+            return has_index.then(|| format!("{} has a key index before the upgrade is finished", host.node));
+        }
+        let key = Slice::all().find_map(|slice| shard::misindexed_key(host.store_of(slice).memory(), slice))?;
+        Some(format!("the key index of {} is wrong about {key:?}", host.node))
+    })
 }

@@ -39,10 +39,10 @@ impl Checker {
             self.breaks(Invariant::FullSetsShrink, cluster.now, format!("a removal from {key:?} failed: {error}"));
         }
         let faults = self.tally.faults.iter().filter(|(fault, _)| **fault != Fault::Reordering);
-        let quorum = usize::from(open.call.options.quorum.unwrap_or_else(|| self.replication.w.get()));
+        let quorum = open.call.options.quorum.or_else(|| self.replications.all().map(|quorums| quorums.w.get()).max());
         if *error == RequestError::Storage(StorageError::Full)
             && faults.eq([(&Fault::DiskFull, &1)])
-            && quorum < cluster.owners_of(key).len()
+            && quorum.is_some_and(|quorum| usize::from(quorum) < cluster.owners_of(key).len())
         {
             let detail = format!("a change of {key:?} failed, although the only fault is one full disk: {error}");
             self.breaks(Invariant::HealedCoreProgresses, cluster.now, detail);

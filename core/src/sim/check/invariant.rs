@@ -196,7 +196,8 @@ impl Invariant {
             Self::EndedStaysEnded => "An expired value never comes back, nor does an older one in its place.",
             Self::EndedIsCollected => "Once all faults are healed, expired keys are garbage-collected.",
             Self::ListsAreWhole => {
-                "A listing returns each key that exists throughout exactly once, and none that was deleted earlier."
+                "A listing returns each key that exists throughout exactly once, and none that was deleted earlier. \
+                 Sorted keys ascend across pages."
             }
             Self::StrongOrderIsOne => "All replicas of the strong keys apply the same changes in the same order.",
             Self::StrongAnswersFit => {

@@ -8,12 +8,11 @@ use super::exemption::Exemption;
 use super::invariant::Invariant;
 use super::oracle::ReadResult;
 use super::verdict::CoverageMark;
-use crate::causality::SiblingSet;
 use crate::config::Strategy;
 use crate::hash::Position;
 use crate::id::Key;
 use crate::listing::{ListPage, ListedKey};
-use crate::sim::clients::{ListingOptions, OpenListing};
+use crate::sim::clients::OpenListing;
 use crate::sim::world::{Cluster, true_wall};
 use crate::time::Time;
 
@@ -35,17 +34,16 @@ impl Checker {
     /// Checks that a finished listing is complete and correct.
     pub(crate) fn check_listing(&mut self, cluster: &Cluster, listing: &OpenListing) {
         self.mark(CoverageMark::Listed);
-        let place = |(key, _): &(Key, SiblingSet)| (Position::of(key), key.clone());
-        let twice = listing.found.windows(2).find(|pair| place(&pair[0]) >= place(&pair[1]));
+        let options = &listing.options;
+        let twice = listing.found.windows(2).find(|pair| options.rank(&pair[0].0) >= options.rank(&pair[1].0));
         let mut broken: Vec<_> =
             twice.map(|pair| format!("{:?} was returned twice, or out of order", pair[1].0)).into_iter().collect();
         let oracle = &self.oracle;
         if self.overlapping() {
-            let shown =
-                |key: &Key| listing.found.binary_search_by_key(&(Position::of(key), key.clone()), place).is_ok();
-            let ListingOptions { from, prefix, .. } = &*listing.options;
-            let is_covered = |key: &&Key| Position::of(key) >= from.first() && key.as_str().starts_with(prefix);
-            for key in oracle.keys().filter(is_covered) {
+            let shown = |key: &Key| {
+                listing.found.binary_search_by_key(&options.rank(key), |(key, _)| options.rank(key)).is_ok()
+            };
+            for key in oracle.keys().filter(|key| options.covers(key)) {
                 let last_writer_wins = cluster.setting.strategies.of(key) == Strategy::Lww;
                 let may_expire = |dot, deadline| self.may_expire_in_lists(cluster, key, dot, deadline);
                 match shown(key) {
@@ -67,8 +65,8 @@ impl Checker {
             if !oracle.is_written(key) {
                 broken.push(format!("{key:?} was never written"));
             }
-            if !key.as_str().starts_with(&listing.options.prefix) {
-                broken.push(format!("{key:?} does not have the prefix"));
+            if !options.covers(key) {
+                broken.push(format!("{key:?} is outside the prefix or range"));
             }
         }
         let sets = listing.found.iter().filter(|_| listing.options.values);

@@ -32,7 +32,7 @@ pub(crate) struct HealedCore {
 
 /// Records the state of these nodes, which have just been healed.
 pub(crate) fn healed_core(cluster: &Cluster, nodes: Vec<HostIndex>) -> HealedCore {
-    let quorum = usize::from(cluster.setting.replication.r.max(cluster.setting.replication.w).get());
+    let quorum = usize::from(cluster.replication().r.max(cluster.replication().w).get());
     let slices = Slice::all().filter(|slice| are_synced_among(cluster, &nodes, *slice, quorum)).collect();
     let can_pull = can_pull_among(cluster, &nodes);
     let was_idle = is_idle_among(cluster, &nodes);
@@ -57,7 +57,7 @@ fn is_idle_among(cluster: &Cluster, nodes: &[HostIndex]) -> bool {
 /// Returns true if an owner that lacks data can pull it from these nodes. It needs enough old owners to intersect
 /// every write quorum and every read quorum.
 pub(crate) fn can_pull_among(cluster: &Cluster, nodes: &[HostIndex]) -> bool {
-    let Replication { n, r, w } = cluster.setting.replication;
+    let Replication { n, r, w } = cluster.replication();
     let required = usize::from(n.get() + 1 - r.min(w).get());
     Slice::all().all(|slice| are_synced_among(cluster, nodes, slice, required))
 }
@@ -87,7 +87,7 @@ pub(crate) fn can_settle_among(cluster: &Cluster, checker: &Checker, nodes: &[Ho
     let is_lost = |host: &HostIndex| !nodes.contains(host) && !cluster.hosts[*host].left;
     let lost: Vec<HostIndex> = (0..cluster.hosts.len()).filter(is_lost).collect();
     let needed = lost.iter().filter(|host| rings.layout().is_owner(cluster.host_name(**host))).count();
-    let (r, w) = (usize::from(cluster.setting.replication.r.get()), usize::from(cluster.setting.replication.w.get()));
+    let (r, w) = (usize::from(cluster.replication().r.get()), usize::from(cluster.replication().w.get()));
     // A layout is forced only where a minority has a replica of everything.
     let is_forced = checker.tally.faults.contains_key(&Fault::Force);
     let is_whole = |host: HostIndex| cluster.hosts[host].control().is_none_or(|control| control.not_ready().is_none());

@@ -23,6 +23,9 @@ struct AcknowledgedWrite {
     stores: SortedSet<HostIndex>,
     /// The stores that have lost it since.
     lost: SortedSet<HostIndex>,
+    /// The number of stores that may lose it.
+    tolerated: usize,
+    is_strict: bool,
 }
 
 impl AcknowledgedWrite {
@@ -37,15 +40,18 @@ impl AcknowledgedWrite {
 struct Open {
     key: Key,
     lost: SortedSet<HostIndex>,
+    tolerated: usize,
 }
 
 /// The loss budget of every write.
 #[derive(Clone, Debug)]
 pub(crate) struct Losses {
-    /// W-1.
+    /// W-1. During a change of the replication, the least of all layouts involved.
     each_write: usize,
     /// The maximum number of stores that may lack data at the same time. Each must recover it from others that have it.
     at_once: usize,
+    /// Set during a change of the replication: true while no store has lacked data since it began.
+    change: Option<bool>,
     promises: BTreeMap<Key, Vec<AcknowledgedWrite>>,
     open: SortedMap<Token, Open>,
     /// Stores that lost all data and have not been seen recovered since.
@@ -74,6 +80,7 @@ impl Losses {
         Self {
             each_write: w - 1,
             at_once,
+            change: None,
             promises: BTreeMap::new(),
             open: SortedMap::new(),
             pulling: SortedSet::new(),
@@ -81,9 +88,32 @@ impl Losses {
         }
     }
 
+    /// Lowers the budget to what both the old and the new replication tolerate.
+    pub(super) fn begin_change(&mut self, replication: Replication) {
+        let Self { each_write, at_once, .. } = Self::new(replication);
+        (self.each_write, self.at_once) = (self.each_write.min(each_write), self.at_once.min(at_once));
+        self.change.get_or_insert(self.pulling.is_empty() && self.corrupt.is_empty());
+        let promised = self.promises.values_mut().flatten().map(|promise| &mut promise.tolerated);
+        for tolerated in promised.chain(self.open.values_mut().map(|open| &mut open.tolerated)) {
+            *tolerated = each_write.min(*tolerated);
+        }
+    }
+
+    /// Adopts the budget of the new replication, also for earlier strict writes: the change has copied them to a write
+    /// quorum of `owners`. A store that lost data meanwhile may have been counted in that quorum.
+    pub(super) fn complete_change(&mut self, replication: Replication, owners: impl Fn(&Key) -> SortedSet<HostIndex>) {
+        let Some(was_intact) = self.change.take() else { return };
+        Self { each_write: self.each_write, at_once: self.at_once, .. } = Self::new(replication);
+        for (key, promises) in self.promises.iter_mut().filter(|_| was_intact) {
+            for promise in promises.iter_mut().filter(|promise| promise.is_strict && promise.lost.is_empty()) {
+                (promise.stores, promise.tolerated) = (owners(key), self.each_write);
+            }
+        }
+    }
+
     /// Records that a client has sent a write.
     pub(crate) fn begin(&mut self, token: Token, key: Key) {
-        self.open.insert(token, Open { key, lost: SortedSet::new() });
+        self.open.insert(token, Open { key, lost: SortedSet::new(), tolerated: self.each_write });
     }
 
     /// Records that a write got no response, or one that guarantees nothing.
@@ -96,7 +126,7 @@ impl Losses {
     pub(crate) fn promise(
         &mut self,
         token: Token,
-        dot: Dot,
+        (dot, is_strict): (Dot, bool),
         stores: SortedSet<HostIndex>,
         replaced: impl Fn(Dot) -> bool,
     ) {
@@ -104,7 +134,7 @@ impl Losses {
         let lost = stores.iter().copied().filter(|store| open.lost.contains(store)).collect();
         let promises = self.promises.entry(open.key).or_default();
         promises.retain(|promise| promise.dot != dot && !replaced(promise.dot));
-        promises.push(AcknowledgedWrite { dot, stores, lost });
+        promises.push(AcknowledgedWrite { dot, stores, lost, tolerated: open.tolerated, is_strict });
     }
 
     /// Records that a store has dropped one key, or all keys, because all current owners have the data. They take over
@@ -131,7 +161,7 @@ impl Losses {
         let promise = self.promises.get(key).and_then(|promises| promises.iter().find(|promise| promise.dot == dot));
         promise.is_some_and(|promise| {
             let without = promise.stores.iter().filter(|store| promise.lost.contains(*store) || is_without(**store));
-            without.count() > self.each_write
+            without.count() > promise.tolerated
         })
     }
 
@@ -183,18 +213,20 @@ impl Losses {
         if *scope != Scope::Some && others_incomplete >= self.at_once {
             return false;
         }
-        let may = |lost: &SortedSet<HostIndex>| lost.len() + usize::from(!lost.contains(&store)) <= self.each_write;
-        if self.open.values().any(|open| touches(&open.key) && !may(&open.lost)) {
+        let may =
+            |lost: &SortedSet<HostIndex>, tolerated| lost.len() + usize::from(!lost.contains(&store)) <= tolerated;
+        if self.open.values().any(|open| touches(&open.key) && !may(&open.lost, open.tolerated)) {
             return false;
         }
         for (key, promises) in self.promises.iter_mut().filter(|(key, _)| touches(key)) {
             for promise in promises {
-                let may_go = |promise: &AcknowledgedWrite| may(&promise.lost) && promise.is_elsewhere(store);
+                let may_go =
+                    |promise: &AcknowledgedWrite| may(&promise.lost, promise.tolerated) && promise.is_elsewhere(store);
                 if promise.stores.contains(&store)
                     && !may_go(promise)
                     && let Some(owners) = owners(key, promise.dot)
                 {
-                    (promise.stores, promise.lost) = (owners, SortedSet::new());
+                    (promise.stores, promise.lost, promise.tolerated) = (owners, SortedSet::new(), self.each_write);
                 }
                 if promise.stores.contains(&store) && !may_go(promise) {
                     return false;
@@ -208,6 +240,7 @@ impl Losses {
             let broken = promises.iter_mut().filter(|promise| promise.stores.contains(&store));
             broken.for_each(|promise| _ = promise.lost.insert(store));
         }
+        self.change = self.change.map(|_| false);
         match scope {
             Scope::Key(key) => _ = self.corrupt.insert((store, key.clone())),
             Scope::Some => {}
@@ -230,7 +263,7 @@ mod tests {
     fn promised(n: u8, r: u8, w: u8, stores: &[HostIndex]) -> Losses {
         let mut losses = Losses::new(Replication::new(n, r, w).expect("valid quorums"));
         losses.begin(Token(1), cart());
-        losses.promise(Token(1), dot(1), stores.iter().copied().collect(), |_| false);
+        losses.promise(Token(1), (dot(1), true), stores.iter().copied().collect(), |_| false);
         losses
     }
 
@@ -271,7 +304,7 @@ mod tests {
         losses.begin(Token(1), cart());
         assert!(losses.lose(A, &Scope::Some, NOT_EVERYWHERE));
         assert!(!losses.lose(B, &Scope::Some, NOT_EVERYWHERE), "both may have acknowledged it already");
-        losses.promise(Token(1), dot(1), [A, B].into(), |_| false);
+        losses.promise(Token(1), (dot(1), true), [A, B].into(), |_| false);
         assert!(!losses.lose(B, &Scope::Some, NOT_EVERYWHERE));
     }
 
@@ -280,7 +313,7 @@ mod tests {
         let mut losses = promised(3, 2, 2, &[A, B]);
         assert!(losses.lose(A, &Scope::Some, NOT_EVERYWHERE));
         losses.begin(Token(2), cart());
-        losses.promise(Token(2), dot(2), [B, C].into(), |replaced| replaced == dot(1));
+        losses.promise(Token(2), (dot(2), true), [B, C].into(), |replaced| replaced == dot(1));
         assert!(losses.lose(B, &Scope::Some, NOT_EVERYWHERE));
         assert!(!losses.lose(C, &Scope::Some, NOT_EVERYWHERE));
     }

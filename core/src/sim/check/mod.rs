@@ -27,6 +27,7 @@ mod loss_budget;
 mod oracle;
 mod preference_lists;
 mod rejections;
+mod replication;
 mod responses;
 mod sessions;
 pub(super) mod strong;
@@ -36,7 +37,7 @@ pub(super) mod verdict;
 pub(super) use self::checker::Checker;
 pub(super) use self::convergence::{
     corrupt_replica, corrupt_strong_replica, diverged_replicas, hints_left, layout_disagreement,
-    membership_disagreement, not_ready,
+    membership_disagreement, misindexed_store, not_ready,
 };
 pub(super) use self::crdt::CRDT_PREFIX;
 pub(super) use self::durability::{are_writes_kept, has_converged};

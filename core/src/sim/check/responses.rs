@@ -129,7 +129,7 @@ impl Checker {
         let (now, key) = (cluster.now, open.call.key());
         let slice = Position::of(key).slice();
         let forgotten = |dot| cluster.has_forgotten(slice, dot);
-        let strict = self.overlapping() && has_quorum(success, self.replication.r.get());
+        let strict = self.overlapping() && self.replications.is_strict(open, success, |quorums| quorums.r.get());
         let read = ReadResult { key, set: &success.set, strict, before: open.before };
         let stale = self.oracle.check_read(now, ReadResult { strict: self.overlapping(), ..read }, forgotten);
         let stale = stale.filter(|_| !self.excuses.excuse(key, &[(Exemption::SloppyQuorum, !strict)]));
@@ -184,7 +184,7 @@ impl Checker {
         let is_settled =
             rings.is_some_and(|rings| rings.id.version == success.layout_version && rings.is_settled(slice));
         let is_sloppy = !is_settled && !open.call.options.strict && !success.answers.stand_ins.is_empty();
-        let strict = has_quorum(success, self.replication.w.get()) && !is_sloppy;
+        let strict = self.replications.is_strict(open, success, |quorums| quorums.w.get()) && !is_sloppy;
         let written = success.set.live().find(|(live, _)| *live == dot);
         written.into_iter().for_each(|(_, version)| self.oracle.know_version(key, dot, version));
         // Use the value that the client sent, not the one in the response: a retry may find the write superseded.
@@ -195,13 +195,6 @@ impl Checker {
         // After hinted handoff the write is on the target owner instead of the fallback.
         let targets = success.answers.stand_ins.iter().map(|pair| &pair.target);
         let stores = success.answers.successful.iter().chain(targets).filter_map(|node| cluster.index(node)).collect();
-        self.losses.promise(token, dot, stores, |replaced| self.oracle.is_past(key, replaced, dot));
+        self.losses.promise(token, (dot, strict), stores, |replaced| self.oracle.is_past(key, replaced, dot));
     }
-}
-
-/// Returns true if `needed` owners have responded, or all of them if there are fewer.
-fn has_quorum(success: &Success, needed: u8) -> bool {
-    let owners = &success.replicas;
-    let responded = success.answers.successful.iter().filter(|node| owners.contains(node)).count();
-    responded >= usize::from(needed).min(owners.len())
 }

@@ -79,7 +79,7 @@ pub enum Fault {
     Leave,
     /// A node was removed by an operator.
     Remove,
-    /// A node's weight was changed.
+    /// A node's weight, or the replication, was changed.
     Weigh,
     /// A layout change was reverted.
     Revert,

@@ -8,7 +8,8 @@ use crate::causality::SiblingSet;
 use crate::hash::{Position, Slice};
 use crate::id::{Key, NodeId, Token};
 use crate::limits::STEP_ROWS_MAX;
-use crate::listing::{ListError, ListPage, ListRequest};
+use crate::listing::{KeyRange, ListError, ListPage, ListRequest, SortedRequest, SortedWalk};
+use crate::rng::Rng;
 use crate::sim::world::HostIndex;
 use crate::sorted::SortedMap;
 
@@ -22,18 +23,47 @@ pub(crate) struct ListingOptions {
     pub(crate) rows_max: u32,
     pub(crate) values: bool,
     pub(crate) prefix: String,
+    /// The range of a listing in key order, and the most keys per response.
+    pub(crate) sorted: Option<(KeyRange, usize)>,
     /// The ID under which the response is kept. Such a listing ends at its first failure.
     pub(crate) id: Option<u32>,
 }
 
 impl ListingOptions {
     pub(crate) fn all(from: Slice, nodes: &[NodeId], rows_max: u32, values: bool) -> Self {
-        Self { from, nodes: nodes.to_vec(), rows_max, values, prefix: String::new(), id: None }
+        Self { from, nodes: nodes.to_vec(), rows_max, values, prefix: String::new(), sorted: None, id: None }
     }
 
     pub(crate) fn with_prefix(id: u32, node: &NodeId, prefix: &str, values: bool) -> Self {
         let all = Self::all(Position::MIN.slice(), core::slice::from_ref(node), STEP_ROWS_MAX, values);
         Self { prefix: prefix.into(), id: Some(id), ..all }
+    }
+
+    /// Draws a listing of a prefix or a range near some of `keys`.
+    pub(crate) fn draw(rng: &mut Rng, keys: &[&Key], nodes: &[NodeId], values: bool) -> Self {
+        let mut bound = |per_million| {
+            let key = rng.pick(keys).filter(|_| rng.chance(per_million))?.as_str();
+            key.get(..key.len().saturating_sub(rng.below(4) as usize))
+        };
+        let (prefix, from, to) = (bound(500_000).unwrap_or_default(), bound(300_000), bound(300_000));
+        let range = KeyRange::with_prefix(prefix).starting_at(from.unwrap_or_default());
+        let range = to.into_iter().fold(range, KeyRange::ending_before);
+        let keys_max = (1 << rng.below(7)).max(keys.len() / 16);
+        let sorted = (prefix.is_empty() || rng.chance(700_000)).then_some((range, keys_max));
+        let rows_max = if rng.chance(500_000) { 1 } else { STEP_ROWS_MAX };
+        Self { prefix: prefix.into(), sorted, ..Self::all(Position::MIN.slice(), nodes, rows_max, values) }
+    }
+
+    /// Returns true if the listing must consider a key.
+    pub(crate) fn covers(&self, key: &Key) -> bool {
+        Position::of(key) >= self.from.first()
+            && key.as_str().starts_with(&self.prefix)
+            && self.sorted.as_ref().is_none_or(|(range, _)| range.contains(key))
+    }
+
+    /// Returns the place of a key in the listing's order.
+    pub(crate) fn rank<'a>(&self, key: &'a Key) -> (Option<Position>, &'a Key) {
+        (self.sorted.is_none().then(|| Position::of(key)), key)
     }
 }
 
@@ -45,6 +75,8 @@ pub(crate) struct OpenListing {
     pub(crate) turn: usize,
     pub(crate) host: HostIndex,
     pub(crate) from: Position,
+    /// The cursor of a sorted listing.
+    pub(crate) after: Option<Key>,
     /// The number of writes that had been acknowledged when it began.
     pub(crate) before: u64,
     /// The number of writes that had been acknowledged when the current page was requested.
@@ -53,11 +85,21 @@ pub(crate) struct OpenListing {
     pub(crate) failures: u32,
 }
 
-/// All listings in progress, by the token of the page that each awaits.
+/// The work of a node on one response of a sorted listing.
+#[derive(Clone, Debug)]
+pub(crate) struct OpenWalk {
+    pub(crate) walk: SortedWalk,
+    /// The requests in flight.
+    pub(crate) pages: SortedMap<Token, SortedRequest>,
+    pub(crate) error: Option<ListError>,
+}
+
+/// All listings in progress, by the token of the response that each awaits.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Listings {
     pub(crate) next: u64,
     pub(crate) open: SortedMap<Token, OpenListing>,
+    pub(crate) walks: SortedMap<Token, OpenWalk>,
 }
 
 /// An in-flight request for a page.
@@ -73,4 +115,6 @@ pub(crate) struct PageRequest {
 pub(crate) struct PageReply {
     pub(crate) token: Token,
     pub(crate) result: Result<ListPage, ListError>,
+    /// The next cursor of a sorted listing. Its page only has keys.
+    pub(crate) after: Option<Key>,
 }

@@ -11,7 +11,7 @@ mod workload;
 
 pub(super) use self::append::{Appended, Appending, list_row, numbers};
 pub(super) use self::eventual::{Attempt, ClientCall, ClientReply, ClientRequest, Clients, Clock};
-pub(super) use self::listing::{ListingOptions, Listings, OpenListing, PageReply, PageRequest};
+pub(super) use self::listing::{ListingOptions, Listings, OpenListing, OpenWalk, PageReply, PageRequest};
 pub(super) use self::response::KeptResponses;
 pub(super) use self::strong::{
     Sent, StrongArrival, StrongClients, StrongInFlight, StrongReplyInFlight, is_rejection, put, reads_the_past,

@@ -15,7 +15,7 @@ use crate::transaction::StrongReply;
 pub enum Response {
     /// The response to a request for strong keys.
     Strong(StrongReply),
-    /// The eventual keys of a complete listing in ring order, or the error of the page that failed.
+    /// The eventual keys of a complete listing in its order, or the error of the page that failed.
     Listing(Result<Vec<(Key, SiblingSet)>, ListError>),
     /// The node was down, or went down before it responded. A write may still take effect.
     Unreachable,

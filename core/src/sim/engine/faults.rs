@@ -13,7 +13,7 @@ use crate::cluster_version::ClusterVersion;
 use crate::event::EventKind;
 use crate::hash::{Position, Slice};
 use crate::id::{Key, NodeId};
-use crate::layout::{Change, ExclusionReason};
+use crate::layout::{Active, Change, ExclusionReason};
 use crate::node::LayoutRequest;
 use crate::shard;
 use crate::sim::check::Scope;
@@ -43,6 +43,7 @@ impl World {
                     self.send_client_request(client, host, operation, options);
                 }
             }
+            Action::List { nodes, rows_max: 0, values, .. } => self.begin_drawn_listing(nodes, *values),
             Action::List { from, nodes, rows_max, values } => {
                 self.begin_listing(ListingOptions::all(*from, nodes, *rows_max, *values));
             }
@@ -210,9 +211,8 @@ impl World {
 
     /// Returns true if a write may have been acknowledged by fewer than W owners because the cluster had no more.
     fn has_few_replicas(&self) -> bool {
-        let needed = usize::from(self.cluster.setting.replication.w.get());
-        let rings = self.cluster.rings();
-        rings.is_some_and(|rings| Slice::all().any(|slice| rings.reading(slice).layout.len() < needed))
+        let has_few = |active: &Active| active.layout.len() < usize::from(active.replication().w.get());
+        self.cluster.rings().is_some_and(|rings| Slice::all().any(|slice| has_few(rings.reading(slice))))
     }
 
     /// Returns true if a majority of the owners would still have their layout votes after the `loses` nodes lost their
@@ -247,6 +247,7 @@ impl World {
                 self.checker.losses.is_whole(store);
             }
         }
+        self.checker.note_completed_change(&self.cluster);
         let mut losses = self.checker.losses.clone();
         losses.retain_corrupt(|store, key| {
             let store = self.cluster.hosts[store].store_of(Position::of(key).slice());
@@ -299,13 +300,18 @@ impl World {
 
     /// Requests a layout change, unless it would leave too few owners for all replicas of a key.
     fn change_layout(&mut self, host: HostIndex, change: &LayoutChange) {
-        let n = usize::from(self.cluster.setting.replication.n.get());
+        let n = usize::from(self.cluster.replication().n.get());
         let owners = self.staying_owners();
         let shrinks =
             matches!(change, LayoutChange::Leave | LayoutChange::Remove { .. } | LayoutChange::Replace { .. });
         let moves = self.cluster.hosts[host].is_running() && !self.cluster.hosts[host].paused;
         if !moves {
             return self.spare(host, "its process is not running".into());
+        }
+        if let Some(replication) = change.as_replication() {
+            self.checker.note(Fault::Weigh);
+            let outputs = self.cluster.hosts[host].change_layout(self.cluster.now, replication.into());
+            return self.execute_outputs(host, outputs);
         }
         if shrinks && owners <= n.max(OWNERS_MIN) {
             let reason = if n < OWNERS_MIN {
@@ -375,7 +381,7 @@ impl World {
     }
 
     /// Reports why a layout change was skipped.
-    fn spare(&mut self, host: HostIndex, reason: String) {
+    pub(super) fn spare(&mut self, host: HostIndex, reason: String) {
         self.own_event(host, None, EventKind::ChangeSpared { reason });
     }
 

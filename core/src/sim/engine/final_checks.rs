@@ -14,7 +14,7 @@ use crate::layout::{Group, Layout};
 use crate::node::Node;
 use crate::sim::check::{
     corrupt_replica, corrupt_strong_replica, diverged_replicas, hints_left, layout_disagreement,
-    membership_disagreement, not_ready, wrong_number_of_voters,
+    membership_disagreement, misindexed_store, not_ready, wrong_number_of_voters,
 };
 use crate::sim::world::{HostIndex, true_wall};
 use crate::sim::{ClientOperation, Invariant, RequestOptions, StrongOperation, Verdict};
@@ -67,6 +67,7 @@ impl World {
             self.stay_quiet();
             self.checker.check_final_state(&self.cluster);
             self.check_expired_are_collected();
+            self.wait_for(Invariant::ListsAreWhole, equal, |world| misindexed_store(&world.cluster));
         }
         self.verdict()
     }

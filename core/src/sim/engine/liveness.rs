@@ -37,7 +37,7 @@ impl World {
     /// Checks that a key with an owner among these nodes can be written with a sloppy quorum, even during a
     /// rebalancing.
     fn require_sloppy_writes(&mut self, nodes: &[HostIndex]) {
-        let Replication { r, w, .. } = self.cluster.setting.replication;
+        let Replication { r, w, .. } = self.cluster.replication();
         let has_capacity =
             usize::try_from(self.cluster.setting.repair.hints_max).is_ok_and(|hints| hints > 10 * KEYS_MAX);
         let Some(rings) = self.cluster.hosts[nodes[0]].control().map(|control| control.rings().clone()) else { return };

@@ -1,5 +1,6 @@
 //! Starts and ends processes, and executes their outputs.
 
+use alloc::string::ToString;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 use core::time::Duration;
@@ -111,7 +112,8 @@ impl World {
                     self.send(host, &to, &envelope);
                 }
                 HostOutput::Reply { token, reply } => self.reply(host, token, reply),
-                HostOutput::Listed { token, result } => self.send_page(token, *result),
+                HostOutput::Listed { token, result } => self.send_page(host, token, *result),
+                HostOutput::Rejected(error) => self.spare(host, error.to_string()),
                 HostOutput::StrongReply { token, reply } => self.send_strong_reply(token, *reply),
                 HostOutput::Sync { part, upto } => {
                     let at = self.cluster.now + self.cluster.hosts[host].sync_takes();

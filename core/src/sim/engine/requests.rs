@@ -201,7 +201,7 @@ impl World {
         let Some(mut driver) = self.driver.take_if(|driver| driver.number == number) else { return };
         let nodes = self.cluster.present_nodes();
         let gap = driver.draw_gap();
-        let action = driver.draw_request(&nodes, self.cluster.setting.replication);
+        let action = driver.draw_request(&nodes, self.cluster.replication());
         self.driver = Some(driver);
         self.put(self.cluster.now + gap, Item::WorkloadDriver(number));
         action.iter().for_each(|action| self.apply(action));

@@ -1,6 +1,7 @@
 //! Builds the view state of a simulation: the cluster as an outside observer sees it. Read-only.
 
 use super::World;
+use crate::config::Replication;
 use crate::hash::Position;
 use crate::id::{ActorId, Key, NodeId, Zone};
 use crate::layout::Rings;
@@ -14,6 +15,12 @@ use crate::view::{
 };
 
 impl World {
+    /// Returns N, R and W of the newest layout.
+    #[must_use]
+    pub fn replication(&self) -> Replication {
+        self.cluster.replication()
+    }
+
     /// Returns the current view of the whole cluster.
     #[must_use]
     pub fn view(&self) -> ClusterView {
@@ -47,7 +54,7 @@ impl World {
         let control = self.cluster.hosts().find(|host| host.node == *node).and_then(Host::control)?;
         let is_down =
             |owner: &NodeId| control.membership().member(owner).is_some_and(|known| !known.member.state.is_present());
-        let outage = Outage::of(control.rings(), self.cluster.setting.replication, is_down);
+        let outage = Outage::current(control.rings(), is_down);
         let shards = self.cluster.hosts().flat_map(Host::shards);
         let keys = shards
             .filter_map(|shard| shard.keys_by_availability(&outage).ok())

@@ -9,10 +9,11 @@ use core::time::Duration;
 use serde::{Deserialize, Serialize};
 
 use super::consistency::ConsistencyOptions;
+use super::layout_change::LayoutChange;
 use super::strong_operation::StrongOperation;
 use super::workload::Workload;
 use crate::change::Change;
-use crate::config::{BUSY_FROM, Placement, Repair, Replication, Strategies, Strategy, Timing};
+use crate::config::{BUSY_FROM, Placement, Repair, Replication, Strategies, Timing};
 use crate::event::EventId;
 use crate::hash::Slice;
 use crate::id::{Key, NodeId, RequestKey};
@@ -242,49 +243,6 @@ impl ClientOperation {
     }
 }
 
-/// A layout change requested by an operator.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "snake_case")]
-pub enum LayoutChange {
-    /// Decommission the node that receives the request: it hands off its data and leaves permanently.
-    Leave,
-    /// Remove another node from the layout.
-    Remove {
-        /// The node to remove.
-        node: NodeId,
-    },
-    /// Replace one node with another.
-    Replace {
-        /// The outgoing node.
-        old: NodeId,
-        /// Its replacement.
-        new: NodeId,
-    },
-    /// Change a node's weight.
-    Weigh {
-        /// The node.
-        node: NodeId,
-        /// Its weight, relative to the other nodes.
-        weight: NonZeroU16,
-    },
-    /// Revert the change in progress.
-    Revert,
-    /// Force a new layout after the permanent loss of a majority of the owners.
-    Force {
-        /// The lost nodes.
-        lost: Vec<NodeId>,
-    },
-    /// Raise the cluster version: all nodes run the newer release, and none will be downgraded.
-    Raise,
-    /// Change the conflict resolution strategy for a key prefix.
-    Strategy {
-        /// The key prefix.
-        prefix: String,
-        /// The new strategy.
-        strategy: Strategy,
-    },
-}
-
 /// The options of a client request.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
@@ -467,7 +425,8 @@ pub enum Action {
         from: Slice,
         /// The nodes that it queries, in turn.
         nodes: Vec<NodeId>,
-        /// The maximum number of rows that an owner reads per page.
+        /// The maximum number of rows that an owner reads per page. With 0, the client instead draws its query from the
+        /// seed and the time: a prefix or a range, in key order or in ring order.
         rows_max: u32,
         /// True to include the values.
         values: bool,

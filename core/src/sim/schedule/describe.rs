@@ -6,7 +6,8 @@ use alloc::format;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 
-use super::action::{Action, ClientOperation, LayoutChange, LeaderFault, MessageFault};
+use super::action::{Action, ClientOperation, LeaderFault, MessageFault};
+use super::layout_change::LayoutChange;
 use super::strong_operation::StrongOperation;
 use crate::causality::{Dot, VersionVector};
 use crate::event::{Event, EventKind, LossReason, MessageKind, OperationKind};
@@ -234,6 +235,7 @@ pub(crate) fn of_action(action: &Action) -> Option<String> {
         Action::Heal => "every link was healed".into(),
         Action::Install { node, older: true } => format!("the older release was installed on {node}"),
         Action::Install { node, older: false } => format!("the newer release was installed on {node}"),
+        Action::List { nodes, rows_max: 0, .. } => format!("a client asked {} for a range of keys", names(nodes)),
         Action::List { nodes, .. } => format!("a client asked {} for all keys", names(nodes)),
         Action::ListPrefix { node, prefix, .. } => {
             format!("a client asked {node} for the keys with the prefix {prefix:?}")
@@ -270,6 +272,7 @@ const fn message_fault(fault: MessageFault) -> &'static str {
 
 fn layout_change(change: &LayoutChange) -> String {
     match change {
+        _ if let Some(replication) = change.as_replication() => format!("to change to {replication}"),
         LayoutChange::Leave => "to leave the cluster".into(),
         LayoutChange::Remove { node } => format!("to remove {node}"),
         LayoutChange::Replace { old, new } => format!("to replace {old} with {new}"),

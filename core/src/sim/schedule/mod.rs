@@ -5,6 +5,7 @@ pub(super) mod action;
 pub(super) mod consistency;
 pub(super) mod describe;
 pub(super) mod file;
+pub(super) mod layout_change;
 pub(super) mod program;
 pub(super) mod strong_operation;
 pub(super) mod workload;

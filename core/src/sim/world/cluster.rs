@@ -8,6 +8,7 @@ use core::time::Duration;
 use super::host::{Host, Release, name_of};
 use super::network::{HostIndex, Network};
 use crate::causality::{Dot, SiblingSet};
+use crate::config::Replication;
 use crate::hash::{Position, Slice};
 use crate::id::{ActorId, Key, NodeId};
 use crate::layout::Rings;
@@ -82,6 +83,11 @@ impl Cluster {
         self.hosts.push(added);
         self.names.insert(node, host);
         host
+    }
+
+    /// Returns N, R and W of the newest layout.
+    pub(crate) fn replication(&self) -> Replication {
+        self.layout.as_ref().map_or(self.setting.replication, |rings| rings.replication())
     }
 
     /// Returns the hosts, sorted by name.

@@ -559,12 +559,17 @@ impl Player {
         Record { branches, branch: self.branch.id, setting, steps }
     }
 
+    /// Returns the cluster of the branch that is shown beside this one.
+    #[must_use]
+    pub fn world_beside(&self) -> Option<&World> {
+        Some(self.others.iter().find(|branch| Some(branch.view.id) == self.beside)?.timeline.world())
+    }
+
     fn beside(&self) -> Option<Beside> {
-        let other = self.others.iter().find(|branch| Some(branch.view.id) == self.beside)?;
-        let world = other.timeline.world();
+        let world = self.world_beside()?;
         let key = self.watched.as_ref().and_then(|key| world.key_view(key));
         Some(Beside {
-            branch: other.view.id,
+            branch: self.beside?,
             view: world.view(),
             distribution: world.distribution(),
             key,

@@ -6,6 +6,7 @@ use core::num::NonZeroU16;
 use core::time::Duration;
 
 use super::{Draw, Mode, SETTLING, ns};
+use crate::config::Replication;
 use crate::id::NodeId;
 use crate::rng::Rng;
 use crate::sim::{Action, CrashEffect, LayoutChange, Step};
@@ -13,6 +14,13 @@ use crate::time::Time;
 
 /// The maximum number of layout changes that operators request.
 const LAYOUT_CHANGES_MAX: u64 = 8;
+/// Runs in which operators change N, R and W, per million.
+const REPLICATION_PER_MILLION: u32 = 400_000;
+/// The maximum number of such changes, without their follow-ups.
+const REPLICATION_CHANGES_MAX: u64 = 4;
+/// The numbers that they choose from. The quorums overlap, so that strict reads must stay fresh.
+const REPLICATIONS: [(u8, u8, u8); 9] =
+    [(3, 2, 2), (3, 2, 2), (5, 3, 3), (5, 3, 3), (3, 1, 3), (3, 3, 1), (3, 3, 2), (4, 2, 3), (2, 1, 2)];
 /// The time for two majorities that are unaware of each other to decide, one after the other.
 const TWO_MAJORITIES: Duration = Duration::from_secs(8);
 
@@ -42,6 +50,32 @@ impl Draw {
         }
         if rng.chance(200_000) {
             self.setting.evict_after = Some(Duration::from_secs(rng.between(10, 60)));
+        }
+    }
+
+    /// Draws changes of N, R and W, in some runs. Some are reverted or followed by another while they are in progress.
+    pub(super) fn change_replication(&mut self) {
+        let mut rng = Rng::labelled(self.setting.seed, "replication");
+        // The permanent failures of a liveness run are chosen for its initial quorums.
+        if self.mode == Mode::Liveness || !rng.chance(REPLICATION_PER_MILLION) {
+            return;
+        }
+        let window = ns(self.scale.duration - SETTLING);
+        let most =
+            if self.mode == Mode::Reconfiguration { 4 * REPLICATION_CHANGES_MAX } else { REPLICATION_CHANGES_MAX };
+        let draw = |rng: &mut Rng| {
+            let (n, r, w) = *rng.pick(&REPLICATIONS).expect("the list is not empty");
+            LayoutChange::replication(Replication::new(n, r, w).expect("valid quorums"))
+        };
+        for _ in 0..rng.between(1, most) {
+            let at = Time::ZERO + SETTLING + Duration::from_nanos(rng.below(window));
+            self.request_change(at, draw(&mut rng), &mut rng);
+            let next = match rng.below(5) {
+                0 => LayoutChange::Revert,
+                1 => draw(&mut rng),
+                _ => continue,
+            };
+            self.request_change(at + Duration::from_millis(rng.below(3_000)), next, &mut rng);
         }
     }
 

@@ -3,6 +3,7 @@
 
 use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
+use core::time::Duration;
 
 use super::{Draw, SETTLING, ns, small};
 use crate::hash::Position;
@@ -13,6 +14,8 @@ use crate::time::Time;
 
 /// The maximum number of listings per run.
 const LISTS_MAX: u64 = 16;
+/// Listings beside which another client lists a prefix or a range, per million.
+const RANGES_PER_MILLION: u32 = 200_000;
 /// The maximum number of rows in a small page.
 const ROWS_SMALL: u64 = 6;
 
@@ -23,6 +26,7 @@ impl Draw {
     /// Draws the listings of a run.
     pub(super) fn list(&mut self) {
         let mut rng = Rng::labelled(self.setting.seed, "lists");
+        let mut ranges = Rng::labelled(self.setting.seed, "ranges");
         let (begin, end) = (Time::ZERO + SETTLING, Time::ZERO + self.scale.duration);
         let (back, empty) = self.returning_nodes();
         for _ in 0..rng.between(2, LISTS_MAX) {
@@ -38,6 +42,10 @@ impl Draw {
             };
             // A store that has lost all data pulls the first slices first, so later slices expose what it lacks.
             let from = if rng.chance(500_000) { Position(rng.u64()).slice() } else { Position::MIN.slice() };
+            if ranges.chance(RANGES_PER_MILLION) {
+                let at = at + Duration::from_millis(ranges.below(100));
+                self.at(at, Action::List { from, nodes: nodes.clone(), rows_max: 0, values: ranges.chance(500_000) });
+            }
             self.at(at, Action::List { from, nodes, rows_max, values });
         }
     }

@@ -172,6 +172,7 @@ impl Draw {
         let is_light = self.mode == Mode::Crdt && Rng::labelled(self.setting.seed, "light").chance(500_000);
         if !is_light {
             self.change_layouts();
+            self.change_replication();
         }
         self.upgrade();
         self.operate();

@@ -56,7 +56,7 @@ impl Draw {
         self.at(back, Action::Restart { node: node.clone() });
     }
 
-    fn request_change(&mut self, at: Time, change: LayoutChange, rng: &mut Rng) {
+    pub(super) fn request_change(&mut self, at: Time, change: LayoutChange, rng: &mut Rng) {
         let node = rng.pick(&self.nodes).expect("a cluster has nodes").clone();
         self.at(at, Action::Layout { node, change });
     }

@@ -15,11 +15,12 @@ use core::time::Duration;
 use crate::causality::Dot;
 use crate::cluster_version::ClusterVersion;
 use crate::config::{ClusterConfig, Config, Trace};
+use crate::effects::Outputs;
 use crate::event::Event;
 use crate::hash::Slice;
 use crate::id::{Address, GroupId, NodeId, RaftMemberId, Token};
-use crate::layout::{Layout, LayoutId, Rings};
-use crate::listing::{ListError, ListPage, ListRequest};
+use crate::layout::{ChangeError, ChangeSet, Layout, LayoutId, Rings};
+use crate::listing::{ListError, ListPage, ListRequest, SortedRequest};
 use crate::message::{Envelope, Message};
 use crate::node::{self, Node, ShardEvent, ToShard};
 use crate::raft::{Entry, Index};
@@ -108,18 +109,43 @@ pub(crate) enum HostOutput {
     /// The node routes by this layout from now on. It is durable, so no node may see another layout with the same
     /// version.
     Routed(Arc<Rings>),
+    /// A change of the replication was rejected.
+    Rejected(Box<ChangeError>),
     /// The node has left the cluster permanently.
     Left,
     /// The process hit a fatal error.
     Failed(StorageError),
 }
 
+/// The token of a request to change the replication.
+const REPLICATION_CHANGE: Token = Token(1);
+
 /// An input for one state machine of a process.
 #[derive(Clone, Debug)]
 enum ProcessInput {
     Node(node::Input),
+    ChangeLayout(ChangeSet),
     Shard(u32, shard::Input),
+    ListSorted(u32, Token, SortedRequest),
     Strong(strong::Input),
+}
+
+impl ProcessInput {
+    fn step_node(self, node: &mut Node<SimStore>, now: Time) -> Outputs<'_, node::Output> {
+        match self {
+            Self::Node(input) => node.step(now, input),
+            Self::ChangeLayout(changes) => node.change_layout(now, REPLICATION_CHANGE, None, changes),
+            _ => unreachable!("an input of the control plane"),
+        }
+    }
+
+    fn step_shard(self, shard: &mut Shard<SimStore>, now: Time) -> Outputs<'_, shard::Output> {
+        match self {
+            Self::Shard(_, input) => shard.step(now, input),
+            Self::ListSorted(_, token, request) => shard.list_sorted(now, token, request),
+            _ => unreachable!("an input of a shard"),
+        }
+    }
 }
 
 #[derive(Clone, Debug)]
@@ -564,6 +590,10 @@ impl Host {
         self.run(now, ProcessInput::Shard(index, shard::Input::List { token, request }))
     }
 
+    pub(crate) fn list_sorted(&mut self, now: Time, token: Token, request: SortedRequest) -> Vec<HostOutput> {
+        self.run(now, ProcessInput::ListSorted(u32::from(request.slice().number()) % SHARDS, token, request))
+    }
+
     /// With `blind_leaders`, makes the Raft member assume that it is still the leader.
     fn blind_leader(&mut self) {
         let strong = self.process.as_mut().and_then(|process| process.strong.as_mut());
@@ -601,6 +631,10 @@ impl Host {
     /// Submits an operator's layout change.
     pub(crate) fn request_layout_change(&mut self, now: Time, request: node::LayoutRequest) -> Vec<HostOutput> {
         self.run(now, ProcessInput::Node(node::Input::Wish { token: Token(0), wish: request }))
+    }
+
+    pub(crate) fn change_layout(&mut self, now: Time, changes: ChangeSet) -> Vec<HostOutput> {
+        self.run(now, ProcessInput::ChangeLayout(changes))
     }
 
     /// Submits an operator's request to leave the cluster.
@@ -650,9 +684,9 @@ impl Host {
         }
         while let Some(next) = first.take().or_else(|| inputs.pop_front()) {
             match next {
-                ProcessInput::Node(input) => {
+                ProcessInput::Node(_) | ProcessInput::ChangeLayout(_) => {
                     node.storage_mut().begin_step();
-                    for output in node.step(now, input) {
+                    for output in next.step_node(node, now) {
                         if let node::Output::Shards(event) = &output {
                             let to_all =
                                 (0..SHARDS).map(|i| ProcessInput::Shard(i, shard::Input::Control(event.clone())));
@@ -673,19 +707,21 @@ impl Host {
                     applied.extend(strong.applied());
                     *cost = cost.or_greater(strong.storage().step_cost());
                 }
-                ProcessInput::Shard(index, input) => {
+                ProcessInput::Shard(index, _) | ProcessInput::ListSorted(index, ..) => {
                     let part = index + 1;
                     let place = usize::try_from(index).expect("few shards");
                     let shard = &mut shards[place];
                     if now >= wall_sent_at[place] + WALL_INTERVAL {
                         wall_sent_at[place] = now;
-                        inputs.push_front(ProcessInput::Shard(index, input));
+                        inputs.push_front(next);
                         inputs.push_front(ProcessInput::Shard(index, shard::Input::Wall(clock.read(now))));
                         continue;
                     }
                     shard.storage_mut().begin_step();
                     shard.storage_mut().slow_reads.now = now;
-                    out.extend(shard.step(now, input).filter_map(|output| from_shard_output(part, output, inputs)));
+                    out.extend(
+                        next.step_shard(shard, now).filter_map(|output| from_shard_output(part, output, inputs)),
+                    );
                     *cost = cost.or_greater(shard.storage().step_cost());
                     self.latest_wall = self.latest_wall.max(shard.wall_now());
                 }
@@ -804,6 +840,9 @@ fn from_node_output(output: node::Output, routed: &mut LayoutId, needs: &mut Req
         node::Output::Event(event) => HostOutput::Event(Box::new(event)),
         node::Output::Failed(error) => HostOutput::Failed(error),
         node::Output::Left => HostOutput::Left,
+        node::Output::LayoutChanged { token: REPLICATION_CHANGE, result: Err(error) } => {
+            HostOutput::Rejected(error.into())
+        }
         // Not needed here: names are addresses, no node is introduced, operators inspect the layout directly, and no
         // application uses user events or queries.
         node::Output::Address(_)

@@ -1,0 +1,217 @@
+//! Listing in key order. Neighbouring keys lie in different slices, so a response is built in two steps:
+//!
+//! 1. A quorum of the owners of each slice scans a short *run* of its key index. The runs are merged into candidates.
+//!    **Only those before the end of every unfinished run are complete**: beyond it, a slice may have more keys.
+//! 2. The next candidates are read like a page in ring order, at their positions only. That decides which of them
+//!    have a value.
+//!
+//! Runs overshoot the response, so they hold only keys: no value is read for a key that is far from its turn.
+
+use alloc::collections::BTreeMap;
+use alloc::vec::Vec;
+
+use super::{Detail, KeyRange, ListPage, ListRequest, ListedKey};
+use crate::hash::{Position, SLICES, Slice};
+use crate::id::Key;
+use crate::limits;
+use crate::time::Time;
+
+/// The part of a slice that a page covers.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum Scope {
+    /// Everything from the request's position on.
+    Ring,
+    /// These positions, which are sorted and distinct.
+    Positions(Vec<Position>),
+    /// A run of the key index. The page has keys without versions, in key order. It ends at the slice's last position
+    /// if the range has no more keys, and otherwise at the first.
+    Index(KeyRange),
+}
+
+/// A request of a [`SortedWalk`] to the shard of one slice: see [`crate::shard::Shard::list_sorted`].
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct SortedRequest {
+    pub(crate) page: ListRequest,
+    pub(crate) scope: Scope,
+}
+
+impl SortedRequest {
+    /// Returns the slice that it concerns.
+    #[must_use]
+    pub fn slice(&self) -> Slice {
+        self.page.slice()
+    }
+}
+
+/// A key that some owner has an object for.
+#[derive(Clone, Debug)]
+enum Candidate {
+    Unread,
+    /// It is deleted or expired.
+    Absent,
+    Found(ListedKey),
+}
+
+/// A scan in key order that collects the keys of one client response, as many as the limits allow.
+#[derive(Clone, Debug)]
+pub struct SortedWalk {
+    /// The template for page requests.
+    request: ListRequest,
+    /// The rest of each unfinished run.
+    runs: BTreeMap<Slice, KeyRange>,
+    /// The scanned keys after `after`.
+    candidates: BTreeMap<Key, Candidate>,
+    /// The last key that is decided, along with all before it.
+    after: Option<Key>,
+    found: Vec<ListedKey>,
+    keys_max: usize,
+    pages_max: usize,
+    /// The number of candidates read, and their size.
+    rows: u32,
+    bytes: u32,
+    absent: usize,
+    until: Time,
+}
+
+impl SortedWalk {
+    /// Starts a scan of a range. Of `request`, only the detail, the row limit and the timeout apply.
+    #[must_use]
+    pub fn new(request: &ListRequest, range: &KeyRange, keys_max: usize, now: Time) -> Self {
+        let ListRequest { detail, rows_max, timeout, .. } = *request;
+        Self {
+            request: ListRequest { detail, rows_max, timeout, ..ListRequest::all() },
+            runs: Slice::all().filter(|_| !range.is_empty()).map(|slice| (slice, range.clone())).collect(),
+            candidates: BTreeMap::new(),
+            after: None,
+            found: Vec::new(),
+            keys_max,
+            pages_max: SLICES.into(),
+            rows: 0,
+            bytes: 0,
+            absent: 0,
+            until: now + limits::SORTED_TIME_MAX,
+        }
+    }
+
+    /// Limits the pages with values that are read at a time, which bounds their memory.
+    #[must_use]
+    pub fn with_value_pages_max(self, pages: usize) -> Self {
+        if self.request.detail == Detail::Values { Self { pages_max: pages.max(1), ..self } } else { self }
+    }
+
+    /// Returns the requests to make concurrently, or none if the response is complete. Wait for all of them before the
+    /// next call.
+    #[must_use]
+    pub fn next(&self, now: Time) -> Vec<SortedRequest> {
+        let is_spent = self.rows >= limits::LIST_ROWS_MAX || self.bytes >= limits::LIST_BYTES_MAX || now >= self.until;
+        if self.found.len() >= self.keys_max || self.after.is_some() && is_spent {
+            return Vec::new();
+        }
+        let reads = self.reads();
+        if reads.is_empty() { self.scans() } else { reads }
+    }
+
+    /// Returns the number of further candidates that the response probably needs. It doubles while they are absent.
+    fn wanted(&self) -> usize {
+        (self.keys_max - self.found.len()).max(self.absent)
+    }
+
+    /// Returns a condition for the keys that no unfinished run can precede.
+    fn is_complete(runs: &BTreeMap<Slice, KeyRange>) -> impl Fn(&Key) -> bool {
+        let end = runs.values().map(|rest| rest.bounds().0).min();
+        move |key| end.is_none_or(|end| key.as_str() < end)
+    }
+
+    /// Returns the requests that read the next complete candidates.
+    fn reads(&self) -> Vec<SortedRequest> {
+        // Objects are assumed to be large until some have been read.
+        let size = self.bytes.saturating_add(limits::PAGE_BYTES_MAX / 2) / (self.rows + 1);
+        let affordable = (limits::LIST_BYTES_MAX.saturating_sub(self.bytes) / size.max(1)).max(1) as usize;
+        let is_complete = Self::is_complete(&self.runs);
+        let next = self.candidates.iter().take_while(|(key, _)| is_complete(key)).take(self.wanted().min(affordable));
+        let mut by_slice: BTreeMap<Slice, Vec<Position>> = BTreeMap::new();
+        for at in next.filter(|(_, state)| matches!(state, Candidate::Unread)).map(|(key, _)| Position::of(key)) {
+            if by_slice.len() < self.pages_max || by_slice.contains_key(&at.slice()) {
+                by_slice.entry(at.slice()).or_default().push(at);
+            }
+        }
+        let read = |(slice, mut positions): (Slice, Vec<Position>)| {
+            positions.truncate(limits::LIST_PARTS_MAX);
+            positions.sort_unstable();
+            positions.dedup();
+            let page = ListRequest { from: slice.first(), ..self.request.clone() };
+            SortedRequest { page, scope: Scope::Positions(positions) }
+        };
+        by_slice.into_iter().map(read).collect()
+    }
+
+    /// Returns the requests that continue the runs which end too early for the response.
+    fn scans(&self) -> Vec<SortedRequest> {
+        let last = self.candidates.keys().nth(self.wanted());
+        let share = u32::try_from(self.wanted().div_ceil(SLICES.into())).unwrap_or(u32::MAX);
+        let rows_max = share.saturating_add(share / 2).min(limits::INDEX_RUN_ROWS_MAX).min(self.request.rows_max);
+        let short = self.runs.iter().filter(|(_, rest)| last.is_none_or(|last| rest.bounds().0 <= last.as_str()));
+        let scan = |(slice, rest): (&Slice, &KeyRange)| SortedRequest {
+            page: ListRequest { from: slice.first(), detail: Detail::Keys, rows_max, ..self.request.clone() },
+            scope: Scope::Index(rest.clone()),
+        };
+        short.map(scan).collect()
+    }
+
+    /// Adds the page that a request has returned. A request that has failed is part of the next call of [`Self::next`].
+    pub fn take(&mut self, request: &SortedRequest, page: ListPage) {
+        match &request.scope {
+            Scope::Index(range) => self.take_run(request.slice(), range, page),
+            Scope::Positions(positions) => self.take_objects(positions, page),
+            Scope::Ring => {}
+        }
+        let is_complete = Self::is_complete(&self.runs);
+        while self.found.len() < self.keys_max
+            && let Some(first) = self.candidates.first_entry()
+            && is_complete(first.key())
+            && !matches!(first.get(), Candidate::Unread)
+        {
+            let (key, state) = first.remove_entry();
+            match state {
+                Candidate::Found(found) => self.found.push(found),
+                Candidate::Absent | Candidate::Unread => self.absent += 1,
+            }
+            self.after = Some(key);
+        }
+    }
+
+    fn take_run(&mut self, slice: Slice, range: &KeyRange, page: ListPage) {
+        let last = page.found.last().filter(|_| page.upto < slice.last());
+        match last.map(|last| range.clone().after(&last.key)).filter(|rest| !rest.is_empty()) {
+            Some(rest) => self.runs.insert(slice, rest),
+            None => self.runs.remove(&slice),
+        };
+        self.candidates.extend(page.found.into_iter().map(|found| (found.key, Candidate::Unread)));
+    }
+
+    fn take_objects(&mut self, positions: &[Position], page: ListPage) {
+        let read = &positions[..positions.partition_point(|at| *at <= page.upto)];
+        self.rows += u32::try_from(read.len()).expect("a page has few parts");
+        self.bytes = self.bytes.saturating_add(page.bytes);
+        let mut found: BTreeMap<Key, ListedKey> = page.found.into_iter().map(|one| (one.key.clone(), one)).collect();
+        let is_read = |(key, _): &(&Key, &mut Candidate)| read.binary_search(&Position::of(key)).is_ok();
+        for (key, state) in self.candidates.iter_mut().filter(is_read) {
+            *state = found.remove(key).map_or(Candidate::Absent, Candidate::Found);
+        }
+    }
+
+    /// Returns `true` once the response advances the cursor.
+    #[must_use]
+    pub const fn has_progressed(&self) -> bool {
+        self.after.is_some()
+    }
+
+    /// Returns the collected keys, and the key after which to continue unless the range is exhausted. Call it only
+    /// after progress, or once [`Self::next`] returns no request.
+    #[must_use]
+    pub fn finish(self) -> (Vec<ListedKey>, Option<Key>) {
+        let has_more =
+            !self.runs.is_empty() || self.candidates.values().any(|state| !matches!(state, Candidate::Absent));
+        (self.found, self.after.filter(|_| has_more))
+    }
+}

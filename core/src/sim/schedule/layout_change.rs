@@ -1,0 +1,121 @@
+//! The layout changes of a schedule.
+
+use alloc::format;
+use alloc::string::String;
+use alloc::vec::Vec;
+use core::num::NonZeroU16;
+
+use serde::{Deserialize, Serialize};
+
+use crate::config::{Replication, Strategy};
+use crate::id::NodeId;
+
+/// [`LayoutChange`] cannot gain a variant without breaking programs that match on it. So in memory, a change of the
+/// replication is a strategy for this reserved prefix, followed by N, R and W.
+const REPLICATION_PREFIX: &str = "\0replication ";
+
+/// A layout change requested by an operator. [`Self::replication`] creates one more kind.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(from = "Stored", into = "Stored")]
+pub enum LayoutChange {
+    /// Decommission the node that receives the request: it hands off its data and leaves permanently.
+    Leave,
+    /// Remove another node from the layout.
+    Remove {
+        /// The node to remove.
+        node: NodeId,
+    },
+    /// Replace one node with another.
+    Replace {
+        /// The outgoing node.
+        old: NodeId,
+        /// Its replacement.
+        new: NodeId,
+    },
+    /// Change a node's weight.
+    Weigh {
+        /// The node.
+        node: NodeId,
+        /// Its weight, relative to the other nodes.
+        weight: NonZeroU16,
+    },
+    /// Revert the change in progress.
+    Revert,
+    /// Force a new layout after the permanent loss of a majority of the owners.
+    Force {
+        /// The lost nodes.
+        lost: Vec<NodeId>,
+    },
+    /// Raise the cluster version: all nodes run the newer release, and none will be downgraded.
+    Raise,
+    /// Change the conflict resolution strategy for a key prefix.
+    Strategy {
+        /// The key prefix.
+        prefix: String,
+        /// The new strategy.
+        strategy: Strategy,
+    },
+}
+
+impl LayoutChange {
+    /// Creates a change of N, R and W.
+    #[must_use]
+    pub fn replication(Replication { n, r, w }: Replication) -> Self {
+        Self::Strategy { prefix: format!("{REPLICATION_PREFIX}{n} {r} {w}"), strategy: Strategy::default() }
+    }
+
+    /// Returns the new N, R and W, if this is such a change. Call it before matching on the variants.
+    #[must_use]
+    pub fn as_replication(&self) -> Option<Replication> {
+        let Self::Strategy { prefix, .. } = self else { return None };
+        let mut numbers = prefix.strip_prefix(REPLICATION_PREFIX)?.split(' ').map(|number| number.parse().ok());
+        Some(Replication { n: numbers.next()??, r: numbers.next()??, w: numbers.next()?? })
+    }
+}
+
+/// The form of a change in files and URLs. Append new variants: URLs encode them by index.
+#[derive(Serialize, Deserialize)]
+#[serde(rename = "LayoutChange", rename_all = "snake_case")]
+enum Stored {
+    Leave,
+    Remove { node: NodeId },
+    Replace { old: NodeId, new: NodeId },
+    Weigh { node: NodeId, weight: NonZeroU16 },
+    Revert,
+    Force { lost: Vec<NodeId> },
+    Raise,
+    Strategy { prefix: String, strategy: Strategy },
+    Replication(Replication),
+}
+
+impl From<Stored> for LayoutChange {
+    fn from(stored: Stored) -> Self {
+        match stored {
+            Stored::Leave => Self::Leave,
+            Stored::Remove { node } => Self::Remove { node },
+            Stored::Replace { old, new } => Self::Replace { old, new },
+            Stored::Weigh { node, weight } => Self::Weigh { node, weight },
+            Stored::Revert => Self::Revert,
+            Stored::Force { lost } => Self::Force { lost },
+            Stored::Raise => Self::Raise,
+            Stored::Strategy { prefix, strategy } => Self::Strategy { prefix, strategy },
+            Stored::Replication(replication) => Self::replication(replication),
+        }
+    }
+}
+
+impl From<LayoutChange> for Stored {
+    fn from(change: LayoutChange) -> Self {
+        match change {
+            _ if let Some(replication) = change.as_replication() => Self::Replication(replication),
+            LayoutChange::Leave => Self::Leave,
+            LayoutChange::Remove { node } => Self::Remove { node },
+            LayoutChange::Replace { old, new } => Self::Replace { old, new },
+            LayoutChange::Weigh { node, weight } => Self::Weigh { node, weight },
+            LayoutChange::Revert => Self::Revert,
+            LayoutChange::Force { lost } => Self::Force { lost },
+            LayoutChange::Raise => Self::Raise,
+            LayoutChange::Strategy { prefix, strategy } => Self::Strategy { prefix, strategy },
+        }
+    }
+}
