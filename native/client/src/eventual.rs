@@ -1,5 +1,6 @@
 //! Reads and writes of single eventual keys.
 
+use std::ops::{Bound, RangeBounds};
 use std::time::Duration;
 
 use crate::api::DeletePrefixResponse;
@@ -81,7 +82,23 @@ impl Client {
     /// returned at most once.
     #[must_use]
     pub fn keys(&self, prefix: &str) -> Keys {
-        Keys::new(self.clone(), prefix.to_owned())
+        let prefix = prefix.to_owned();
+        Keys::new(self.clone(), move |after| Request::list(&prefix, after))
+    }
+
+    /// Lists the keys with a prefix in UTF-8 byte order, with the guarantees of [`Self::keys`]. Only keys in `range`
+    /// are listed: pass `..` for all, or for example `"user:100".."user:200"`.
+    #[must_use]
+    pub fn sorted_keys<'a>(&self, prefix: &str, range: impl RangeBounds<&'a str>) -> Keys {
+        // No text lies between a key and that key followed by NUL.
+        let text = |bound: Bound<&&str>, shifts_included: bool| match bound {
+            Bound::Unbounded => None,
+            Bound::Included(key) if shifts_included => Some(format!("{key}\0")),
+            Bound::Excluded(key) if !shifts_included => Some(format!("{key}\0")),
+            Bound::Included(key) | Bound::Excluded(key) => Some((*key).to_owned()),
+        };
+        let (prefix, from, to) = (prefix.to_owned(), text(range.start_bound(), false), text(range.end_bound(), true));
+        Keys::new(self.clone(), move |after| Request::list(&prefix, after).sorted(from.as_deref(), to.as_deref()))
     }
 
     /// Deletes the next page of keys with a prefix, after a cursor.

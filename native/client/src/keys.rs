@@ -12,7 +12,7 @@ use crate::error::Error;
 use crate::request::Request;
 use crate::response::parse;
 
-/// The stream of keys returned by [`Client::keys`]. It ends after an error.
+/// The stream of keys returned by [`Client::keys`] and [`Client::sorted_keys`]. It ends after an error.
 ///
 /// A failed page is retried on the next node, until the client's timeout.
 pub struct Keys(BoxStream<'static, Result<String, Error>>);
@@ -24,12 +24,14 @@ enum Next {
 }
 
 impl Keys {
-    pub(crate) fn new(client: Client, prefix: String) -> Self {
+    /// `page` builds the request for the keys after a cursor.
+    pub(crate) fn new(client: Client, page: impl Fn(Option<&str>) -> Request + Send + 'static) -> Self {
         let pages = try_unfold(Next::Page(None), move |next| {
-            let (client, prefix) = (client.clone(), prefix.clone());
+            let client = client.clone();
+            let request = if let Next::Page(after) = next { Some(page(after.as_deref())) } else { None };
             async move {
-                let Next::Page(after) = next else { return Ok(None) };
-                let response = client.execute(Request::list(&prefix, after.as_deref()), None).await?;
+                let Some(request) = request else { return Ok(None) };
+                let response = client.execute(request, None).await?;
                 let ListResponse::<String> { keys, after } = parse(&response.body)?;
                 let next = after.map_or(Next::End, |after| Next::Page(Some(after)));
                 Ok::<_, Error>(Some((iter(keys.into_iter().map(Ok)), next)))

@@ -164,6 +164,14 @@ impl Request {
         request
     }
 
+    /// Makes a listing sorted, and limits it to a range.
+    pub(crate) fn sorted(mut self, from: Option<&str>, to: Option<&str>) -> Self {
+        self.set("order", Some("key"));
+        self.set("from", from.map(encoded));
+        self.set("to", to.map(encoded));
+        self
+    }
+
     /// Builds a request that deletes the next page of keys with a prefix.
     pub(crate) fn delete_all(prefix: &str, after: Option<&str>) -> Self {
         Self::for_prefix(Method::DELETE, prefix, after)

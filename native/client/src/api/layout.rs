@@ -80,9 +80,10 @@ pub struct LayoutVersionResponse {
 // Empty fields are omitted, because an older node rejects the fields that it does not know.
 /// Changes that become one layout version, applied in the order of these fields. At least one is required.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema), schemars(rename = "LayoutChangeRequest"))]
 #[serde(default, deny_unknown_fields)]
-pub struct LayoutChangeRequest<N: Ord = String, Z = String, S = String> {
+#[non_exhaustive]
+pub struct LayoutChanges<N: Ord = String, Z = String, S = String> {
     /// The layout version that the changes were planned for; required to apply them.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub base: Option<u64>,
@@ -101,14 +102,94 @@ pub struct LayoutChangeRequest<N: Ord = String, Z = String, S = String> {
     /// Maps key prefixes to conflict resolution strategies: `siblings` or `lww`.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub strategy: BTreeMap<String, S>,
+    /// The new replication factor and default quorums.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub replication: Option<ReplicationChange>,
 }
 
 // A derive would require `Default` of the parameters.
-impl<N: Ord, Z, S> Default for LayoutChangeRequest<N, Z, S> {
+impl<N: Ord, Z, S> Default for LayoutChanges<N, Z, S> {
     fn default() -> Self {
         let (replace, weight, zone, strategy) = Default::default();
-        Self { base: None, remove: Vec::new(), replace, weight, zone, strategy }
+        Self { base: None, remove: Vec::new(), replace, weight, zone, strategy, replication: None }
     }
+}
+
+/// New values for N, R and W. Omitted ones stay unchanged.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[serde(default, deny_unknown_fields)]
+#[non_exhaustive]
+pub struct ReplicationChange {
+    /// The number of replicas of each key, 1 to 16.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub n: Option<u8>,
+    /// The replicas that must respond to a read, 1 to N.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub r: Option<u8>,
+    /// The replicas that must store a write, 1 to N.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub w: Option<u8>,
+}
+
+impl ReplicationChange {
+    /// Creates a change, or returns `None` if all three numbers are omitted.
+    #[must_use]
+    pub fn new(n: Option<u8>, r: Option<u8>, w: Option<u8>) -> Option<Self> {
+        n.or(r).or(w).map(|_| Self { n, r, w })
+    }
+}
+
+/// The replication factor and the default quorums of a layout.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[non_exhaustive]
+pub struct LayoutReplication {
+    /// The number of replicas of each key.
+    pub n: u8,
+    /// The replicas that must respond to a read.
+    pub r: u8,
+    /// The replicas that must store a write.
+    pub w: u8,
+}
+
+impl LayoutReplication {
+    /// Creates it from N, R and W.
+    #[must_use]
+    pub const fn new(n: u8, r: u8, w: u8) -> Self {
+        Self { n, r, w }
+    }
+}
+
+/// The newest layout, and the progress of rebalancing.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema), schemars(rename = "LayoutResponse"))]
+#[non_exhaustive]
+pub struct LayoutDetails {
+    /// The other fields.
+    #[serde(flatten)]
+    #[cfg_attr(feature = "schema", schemars(description = ""))]
+    pub layout: LayoutResponse,
+    /// N, R and W of the newest layout; absent if the node's release cannot change them.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub replication: Option<LayoutReplication>,
+}
+
+/// The data movement that layout changes would cause.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema), schemars(rename = "PlanResponse"))]
+#[non_exhaustive]
+pub struct PlanDetails {
+    /// The other fields.
+    #[serde(flatten)]
+    #[cfg_attr(feature = "schema", schemars(description = ""))]
+    pub plan: PlanResponse,
+    /// N, R and W after the changes; absent if they stay the same.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub replication: Option<LayoutReplication>,
+    /// The guarantees that the changes weaken, one sentence each.
+    #[serde(default)]
+    pub warnings: Vec<String>,
 }
 
 /// The data movement that layout changes would cause.

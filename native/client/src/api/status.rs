@@ -331,3 +331,18 @@ pub struct ReadinessResponse {
     /// The node that responded.
     pub node_id: String,
 }
+
+/// The status of a node, and its view of the cluster.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema), schemars(rename = "StatusResponse"))]
+#[non_exhaustive]
+pub struct StatusDetails {
+    /// The other fields.
+    #[serde(flatten)]
+    #[cfg_attr(feature = "schema", schemars(description = ""))]
+    pub status: StatusResponse,
+    /// The share of this node's store that is in the key index, 0 to 100. Sorted listings need 100 on a read quorum.
+    /// Absent until the cluster version enables the index.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub key_index_percent: Option<f64>,
+}

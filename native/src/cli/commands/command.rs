@@ -92,11 +92,20 @@ pub enum ClientCommand {
     /// Change counters, sets, maps and TTLs.
     #[command(flatten)]
     Crdt(CrdtCommand),
-    /// List keys, one per line, in no particular order.
+    /// List keys, one per line; in no particular order unless sorted.
     Keys {
         /// Only keys with this prefix
         #[arg(long, value_name = "P", default_value = "", hide_default_value = true)]
         prefix: String,
+        /// Sort the keys by their UTF-8 bytes
+        #[arg(long)]
+        sorted: bool,
+        /// Only keys from this one on, inclusive; implies --sorted
+        #[arg(long, value_name = "KEY")]
+        from: Option<String>,
+        /// Only keys before this one, exclusive; implies --sorted
+        #[arg(long, value_name = "KEY")]
+        to: Option<String>,
         /// Connection options.
         #[command(flatten)]
         client: ClientArguments,
@@ -195,7 +204,10 @@ pub async fn run(command: ClientCommand, out: &mut impl io::Write) -> Result<(),
             keys::write(&client, &key, Some(keys::value_of(value, raw)?), ttl, options, out).await?;
         }
         ClientCommand::Crdt(command) => crdts::run(command, out).await?,
-        ClientCommand::Keys { prefix, client } => list::keys(&client, &prefix, out).await?,
+        ClientCommand::Keys { prefix, sorted, from, to, client } => {
+            let range = (sorted || from.is_some() || to.is_some()).then_some((from.as_deref(), to.as_deref()));
+            list::keys(&client, &prefix, range, out).await?;
+        }
         ClientCommand::Backup { file, verify: true, client, .. } => backup::verify(&file, client.json, out)?,
         ClientCommand::Backup { file, prefix, client, .. } => backup::save(&client, &prefix, &file, out).await?,
         ClientCommand::Restore { file, replace, keep_revision, client } => {

@@ -1,6 +1,7 @@
 //! `quorate keys` and `quorate delete --prefix`. Both work page by page, with failover between nodes.
 
 use std::io;
+use std::ops::Bound::{Excluded, Included, Unbounded};
 use std::time::Duration;
 
 use serde_json::json;
@@ -17,9 +18,20 @@ use crate::cli::remote::progress::Progress;
 /// The time that a deletion spends looking for strong keys with its prefix. They may be unavailable.
 const STRONG_CHECK_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// Prints the keys with a prefix, one per line.
-pub(super) async fn keys(client: &ClientArguments, prefix: &str, out: &mut impl io::Write) -> Result<(), ClientError> {
-    let mut keys = client.connect().await?.keys(prefix);
+/// Prints the keys with a prefix, one per line. With a range, whose bounds may be open, they are sorted.
+pub(super) async fn keys(
+    client: &ClientArguments,
+    prefix: &str,
+    range: Option<(Option<&str>, Option<&str>)>,
+    out: &mut impl io::Write,
+) -> Result<(), ClientError> {
+    let cluster = client.connect().await?;
+    let mut keys = match range {
+        Some((from, to)) => {
+            cluster.sorted_keys(prefix, (from.map_or(Unbounded, Included), to.map_or(Unbounded, Excluded)))
+        }
+        None => cluster.keys(prefix),
+    };
     while let Some(key) = keys.next().await {
         writeln!(out, "{}", line(&key?, client.json))?;
     }

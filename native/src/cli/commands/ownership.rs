@@ -7,8 +7,9 @@ use bytes::Bytes;
 use clap::{Args, Subcommand};
 use hyper::Method;
 use quorate_client::api::{
-    ErrorBody, JoinRequest, JoinResponse, LayoutChangeRequest, LayoutForceRequest, LayoutOwner, LayoutProgress,
-    LayoutResponse, LayoutRisk, LayoutVersionResponse, LeaveResponse, PlanNode, PlanResponse, PlanTransfer,
+    ErrorBody, JoinRequest, JoinResponse, LayoutChanges, LayoutDetails, LayoutForceRequest, LayoutOwner,
+    LayoutProgress, LayoutReplication, LayoutRisk, LayoutVersionResponse, LeaveResponse, PlanDetails, PlanNode,
+    PlanResponse, PlanTransfer, ReplicationChange,
 };
 use quorate_client::transport::{Call, Response};
 use quorate_core::config::Strategy;
@@ -126,7 +127,7 @@ pub struct ChangeMode {
 }
 
 /// Changes to the layout.
-#[derive(Args, Clone, Debug)]
+#[derive(Args, Clone, Debug, Default)]
 #[group(required = true, multiple = true)]
 pub struct ChangeArguments {
     /// Remove a node; repeatable
@@ -144,19 +145,29 @@ pub struct ChangeArguments {
     /// Set the conflict strategy for keys with PREFIX, siblings or lww; repeatable
     #[arg(long, value_name = "PREFIX=STRATEGY,..", value_delimiter = ',', value_parser = parse_strategy)]
     strategy: Vec<(String, Strategy)>,
+    /// Set the number of replicas of each key
+    #[arg(long, value_name = "N")]
+    replication_factor: Option<u8>,
+    /// Set the number of replicas that must respond to a read
+    #[arg(long, value_name = "R")]
+    read_quorum: Option<u8>,
+    /// Set the number of replicas that must store a write
+    #[arg(long, value_name = "W")]
+    write_quorum: Option<u8>,
 }
 
 impl ChangeArguments {
     /// Converts the changes to a request body.
-    fn request(self, base: Option<u64>) -> LayoutChangeRequest {
-        LayoutChangeRequest {
-            base,
-            remove: self.remove.into_iter().map(String::from).collect(),
-            replace: self.replace.into_iter().collect(),
-            weight: self.weight.into_iter().collect(),
-            zone: self.zone.into_iter().collect(),
-            strategy: self.strategy.into_iter().map(|(prefix, strategy)| (prefix, strategy.as_str().into())).collect(),
-        }
+    fn request(self, base: Option<u64>) -> LayoutChanges {
+        let mut request = LayoutChanges::default();
+        request.base = base;
+        request.remove = self.remove.into_iter().map(String::from).collect();
+        request.replace = self.replace.into_iter().collect();
+        request.weight = self.weight.into_iter().collect();
+        request.zone = self.zone.into_iter().collect();
+        request.strategy = self.strategy.into_iter().map(|(prefix, name)| (prefix, name.as_str().into())).collect();
+        request.replication = ReplicationChange::new(self.replication_factor, self.read_quorum, self.write_quorum);
+        request
     }
 }
 
@@ -194,11 +205,11 @@ pub(super) async fn run(command: OwnershipCommand, out: &mut impl io::Write) -> 
             })
         }
         OwnershipCommand::Remove { node, change } => {
-            apply(LayoutChangeRequest { remove: vec![node.into()], ..Default::default() }, &change, out).await
+            apply(ChangeArguments { remove: vec![node], ..Default::default() }.request(None), &change, out).await
         }
         OwnershipCommand::Replace { old, new, change } => {
-            let replace = [(old.into(), new.into())].into();
-            apply(LayoutChangeRequest { replace, ..Default::default() }, &change, out).await
+            let replace = vec![(old.into(), new.into())];
+            apply(ChangeArguments { replace, ..Default::default() }.request(None), &change, out).await
         }
     }
 }
@@ -221,7 +232,7 @@ async fn run_layout(command: LayoutCommand, out: &mut impl io::Write) -> Result<
 
 /// Shows the plan, and applies exactly that plan after confirmation. With `--yes` and without `--base`, it plans again
 /// if the layout has changed meanwhile, as it does by itself while a cluster bootstraps.
-async fn apply(request: LayoutChangeRequest, mode: &ChangeMode, out: &mut impl io::Write) -> Result<(), ClientError> {
+async fn apply(request: LayoutChanges, mode: &ChangeMode, out: &mut impl io::Write) -> Result<(), ClientError> {
     let ChangeMode { yes, client } = mode;
     let planned = async || send(post("/api/v1/layout/plan", &request), client).await;
     let mut retries = if *yes && request.base.is_none() { REPLANS_MAX } else { 0 };
@@ -233,7 +244,8 @@ async fn apply(request: LayoutChangeRequest, mode: &ChangeMode, out: &mut impl i
             show(plan, client, out, plan_text)?;
         }
         confirm(*yes, out, "Make this change?")?;
-        let change = LayoutChangeRequest { base: Some(base), ..request.clone() };
+        let mut change = request.clone();
+        change.base = Some(base);
         let conflict = match send(post("/api/v1/layout/apply", &change), client).await {
             Err(error) if retries > 0 && is_conflict(&error) => error,
             response => return show(response?, client, out, changed_text),
@@ -312,7 +324,7 @@ fn changed_text(LayoutVersionResponse { version, .. }: &LayoutVersionResponse) -
     format!("the layout is at version {version} now: run `quorate layout show` for the progress of rebalancing\n")
 }
 
-fn layout_text(layout: &LayoutResponse, client: &ClientArguments) -> String {
+fn layout_text(LayoutDetails { layout, replication, .. }: &LayoutDetails, client: &ClientArguments) -> String {
     let LayoutProgress { slices, read, passed, .. } = layout.progress;
     let row = |LayoutOwner { node_id, zone, weight, place, slices_synced }| {
         vec![node_id, zone, weight.to_string(), place, format!("{slices_synced} of {slices}")]
@@ -322,6 +334,7 @@ fn layout_text(layout: &LayoutResponse, client: &ClientArguments) -> String {
     let cluster_version = layout.level.map(|cluster_version| cluster_version.to_string()).unwrap_or_default();
     shown +=
         &format!("layout {} (epoch {}, hash {}), level {cluster_version}\n", layout.version, layout.epoch, layout.hash);
+    shown.extend(replication.map(|replication| format!("replication: {}\n", replication_text(replication))));
     let strategies: Vec<_> = layout.strategies.iter().map(|(prefix, name)| format!("{prefix}={name}")).collect();
     shown += &format!("strategies: {}\n", listed(&strategies).as_deref().unwrap_or("=siblings"));
     let active: Vec<String> = layout.active_versions.iter().map(u64::to_string).collect();
@@ -363,7 +376,11 @@ fn at_endpoint(command: &str, client: &ClientArguments) -> String {
     format!("{command} --endpoint {}", client.endpoints_text())
 }
 
-fn plan_text(plan: &PlanResponse) -> String {
+fn replication_text(LayoutReplication { n, r, w, .. }: LayoutReplication) -> String {
+    format!("n={n} r={r} w={w}")
+}
+
+fn plan_text(PlanDetails { plan, replication, warnings, .. }: &PlanDetails) -> String {
     let transfer = |PlanTransfer { percent, ranges, bytes }| match bytes {
         _ if ranges == 0 => "nothing".to_owned(),
         Some(bytes) => format!("{percent:.2}% in {ranges} ranges, about {bytes} bytes"),
@@ -376,6 +393,9 @@ fn plan_text(plan: &PlanResponse) -> String {
     let rows: Vec<_> = plan.nodes.iter().cloned().map(row).collect();
     let mut shown = table::render(&["NODE", "BEFORE", "AFTER", "TAKES", "GIVES"], &rows);
     shown += &format!("planned for layout {}, which would become {}\n", plan.base, plan.version);
+    shown
+        .extend(replication.map(|replication| format!("replication would become {}\n", replication_text(replication))));
+    shown.extend(warnings.iter().map(|warning| format!("warning: {warning}\n")));
     if let Some(nodes) = listed(&plan.waits_for) {
         shown += &format!("it cannot complete without {nodes} (down or unreachable)\n");
     }
@@ -419,7 +439,8 @@ mod tests {
             takes: PlanTransfer { percent: 8.333, ranges: 7, bytes: Some(100) },
             gives: PlanTransfer::default(),
         };
-        let plan = PlanResponse { base: 4, version: 5, nodes: vec![node], ..PlanResponse::default() };
+        let mut plan = PlanDetails::default();
+        plan.plan = PlanResponse { base: 4, version: 5, nodes: vec![node], ..PlanResponse::default() };
         let expected = "NODE  BEFORE  AFTER   TAKES                               GIVES\n\
                         a     25.00%  33.33%  8.33% in 7 ranges, about 100 bytes  nothing\n\
                         planned for layout 4, which would become 5\n";

@@ -6,7 +6,7 @@ use std::io;
 
 use quorate_client::api::{
     AffectedKeys, AffectedShare, ClusterHealthResponse, ClusterSummary, CollectionBlocker, NodeState, NodeWarning,
-    RebalancingStatus, ReplicationStatus, StatusResponse, StrongKeysSummary, WithWarnings,
+    RebalancingStatus, ReplicationStatus, StatusDetails, StatusResponse, StrongKeysSummary, WithWarnings,
 };
 use quorate_client::transport::Call;
 
@@ -22,7 +22,8 @@ pub(super) async fn run(client: &ClientArguments, out: &mut impl io::Write) -> R
     if client.json {
         return print_json(&response.body, out);
     }
-    let WithWarnings::<StatusResponse> { response: mut status, warnings, .. } = parsed(&response)?;
+    let WithWarnings::<StatusDetails> { response: mut details, warnings, .. } = parsed(&response)?;
+    let status = &mut details.status;
     let health = if status.affected.is_some() {
         Some(health(client).await?)
     } else if status.cluster.dead > 0 {
@@ -31,7 +32,7 @@ pub(super) async fn run(client: &ClientArguments, out: &mut impl io::Write) -> R
         None
     };
     status.affected = health.as_ref().and_then(|health| health.affected.clone());
-    Ok(out.write_all(status_text(status, health.as_ref(), warnings, client).as_bytes())?)
+    Ok(out.write_all(status_text(details, health.as_ref(), warnings, client).as_bytes())?)
 }
 
 /// Fetches the cluster's health, as the dashboard shows it.
@@ -43,7 +44,7 @@ pub(super) async fn health(client: &ClientArguments) -> Result<ClusterHealthResp
 }
 
 fn status_text(
-    status: StatusResponse,
+    StatusDetails { status, key_index_percent, .. }: StatusDetails,
     health: Option<&ClusterHealthResponse>,
     warnings: Vec<NodeWarning>,
     client: &ClientArguments,
@@ -71,6 +72,8 @@ fn status_text(
         ("storage", format!("{}, {} bytes", storage.engine, storage.bytes)),
         ("durability", storage.durability.unwrap_or_default()),
     ];
+    let indexing = key_index_percent.filter(|percent| *percent < 100.0);
+    let rows = rows.into_iter().chain(indexing.map(|percent| ("key index", format!("building, {percent:.1}% done"))));
     let strong = status.strong_keys.map(|strong| ("strong keys", strong_text(strong, health)));
     let RebalancingStatus { waits_for, remedy } = status.rebalancing;
     let rebalancing = waiting_text(&waits_for, remedy.as_deref(), client).map(|waiting| ("rebalancing", waiting));
@@ -79,8 +82,7 @@ fn status_text(
     let blocker = status.collection.and_then(|collection| collection.held_up);
     let blocked = blocker.and_then(blocked_text).map(|text| ("collection", text));
     let warnings = warnings.into_iter().map(|warning| ("warning", warning.message));
-    let rows =
-        rows.into_iter().chain(strong).chain(rebalancing).chain(affected).chain(notes).chain(blocked).chain(warnings);
+    let rows = rows.chain(strong).chain(rebalancing).chain(affected).chain(notes).chain(blocked).chain(warnings);
     let rows: Vec<_> = rows.map(|(name, value)| vec![name.into(), value]).collect();
     table::render(&["WHAT", "VALUE"], &rows)
 }

@@ -330,7 +330,7 @@ impl Gatherer {
         self.reported_at = Some(now);
         let control = Control::of(runtime).await?;
         if self.has_viewers() {
-            self.update_members(&control, now);
+            self.update_members(runtime, &control, now);
             self.renew(runtime, now);
         }
         self.follow(runtime, Some(wanted.interval));
@@ -371,7 +371,7 @@ impl Gatherer {
     }
 
     /// Updates the set of members. A member that sends no reports is shown as this node's membership sees it.
-    fn update_members(&mut self, control: &Control, now: Instant) {
+    fn update_members(&mut self, runtime: &Runtime, control: &Control, now: Instant) {
         let members = control.members.iter().filter(|member| member.state != State::Left);
         let listed: BTreeMap<&NodeId, &Member> = members.map(|member| (&member.node, &**member)).collect();
         let gone: Vec<NodeId> = self.announced.extract_if(.., |node| !listed.contains_key(node)).collect();
@@ -396,6 +396,9 @@ impl Gatherer {
             }
         }
         if self.rings.as_ref().is_none_or(|rings| rings.id != control.rings.id) {
+            if self.rings.as_ref().is_some_and(|rings| rings.replication() != control.rings.replication()) {
+                self.message.server = Some(self.server_view(runtime));
+            }
             self.message.ring = Some(RingView::of(&control.rings));
             self.rings = Some(control.rings.clone());
         }
@@ -479,20 +482,23 @@ impl Gatherer {
         }
     }
 
-    fn hello(&self, runtime: &Runtime) -> LiveMessage {
+    fn server_view(&self, runtime: &Runtime) -> ServerView {
         let began = epoch::now().saturating_sub(runtime.uptime());
-        let server = ServerView {
+        ServerView {
             node: self.settings.node_id.clone(),
             stream: self.stream.id(),
             epoch_ms: u64::try_from(began.as_millis()).unwrap_or(u64::MAX),
             name: self.settings.core.cluster.name.clone(),
-            replication: self.settings.core.cluster.replication,
+            replication: runtime.replication.newest(),
             may_write: self.settings.pages.may_write(),
-        };
+        }
+    }
+
+    fn hello(&self, runtime: &Runtime) -> LiveMessage {
         let mut events = self.past.clone();
         events.sort_by_key(|event| event.at);
         LiveMessage {
-            server: Some(server),
+            server: Some(self.server_view(runtime)),
             nodes: self.known.values().map(|known| known.report.clone()).collect(),
             ring: self.rings.as_deref().map(RingView::of),
             keys: self.keys.values().cloned().collect(),

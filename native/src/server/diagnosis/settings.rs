@@ -3,8 +3,9 @@
 
 use std::collections::BTreeSet;
 use std::fmt::Display;
+use std::num::NonZeroU8;
 
-use quorate_core::config::Strategies;
+use quorate_core::config::{Replication, Strategies};
 use quorate_core::id::NodeId;
 use quorate_core::node::Node;
 
@@ -15,11 +16,20 @@ const NOT_STANDALONE: &str = "--gossip false cuts this node off from the other o
                               setting, and run `quorate leave` before you use the node on its own";
 
 /// Describes each given option that is not in effect, with the command that applies it.
-pub(super) fn not_applied(node: &Node<Store>, given: &Options) -> [Option<String>; 4] {
+pub(super) fn not_applied(node: &Node<Store>, given: &Options) -> [Option<String>; 7] {
     let (id, layout) = (node.id(), node.rings().layout());
     let Some(role) = layout.role(id) else { return Default::default() };
     let strategies = given.strategy.clone().and_then(|entries| Strategies::new(entries).ok());
+    let Replication { n, r, w } = node.rings().replication();
+    let of_cluster = |flag, given: Option<u8>, actual: NonZeroU8| {
+        given
+            .filter(|given| *given != actual.get())
+            .map(|given| describe(flag, &given, &actual.get(), &given.to_string()))
+    };
     [
+        of_cluster("replication-factor", given.replication_factor, n),
+        of_cluster("read-quorum", given.read_quorum, r),
+        of_cluster("write-quorum", given.write_quorum, w),
         given.zone.as_ref().and_then(|zone| of_owner("zone", id, zone, &role.zone)),
         given.weight.and_then(|weight| of_owner("weight", id, &weight, &role.weight.get())),
         strategies.zip(layout.strategies()).and_then(|(given, actual)| of_strategies(&given, actual)),

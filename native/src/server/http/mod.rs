@@ -26,7 +26,8 @@ use axum::extract::{Request, State};
 use axum::response::{IntoResponse as _, Response};
 use bytes::Bytes;
 use hyper::http::request::Parts;
-use tokio::sync::{Mutex, Notify, OwnedSemaphorePermit, watch as shared};
+use quorate_core::limits::SORTED_LISTINGS_MAX;
+use tokio::sync::{Mutex, Notify, OwnedSemaphorePermit, Semaphore, watch as shared};
 use tokio::time::timeout;
 
 use self::common::error::ApiError;
@@ -67,6 +68,8 @@ pub struct App {
     scraping: Mutex<()>,
     /// Held while a CPU profile is recorded.
     profiling: Mutex<()>,
+    /// The sorted listings that may run at a time. Each has a request in flight for every slice.
+    sorted_listings: Semaphore,
     memory: Arc<Memory>,
     strong_watchers: Arc<strong::Watchers>,
     /// True once the idempotency keys of strong keys are scoped by token.
@@ -120,6 +123,7 @@ impl App {
             separates_callers: AtomicBool::new(false),
             scraping: Mutex::default(),
             profiling: Mutex::default(),
+            sorted_listings: Semaphore::new(SORTED_LISTINGS_MAX),
             memory,
             stopping: shared::Sender::new(false),
             in_flight: AtomicUsize::new(0),
@@ -175,7 +179,7 @@ impl App {
     }
 
     fn replication_factor(&self) -> u8 {
-        self.settings.core.cluster.replication.n.get()
+        self.runtime.replication.factor_max()
     }
 
     /// Reads a body that holds a value and little else, in any form.

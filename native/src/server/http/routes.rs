@@ -142,7 +142,7 @@ pub(crate) const ROUTES: &[Route] = &[
     .writes_keys()
     .returns::<api::BatchResponse<'_>>()
     .sets(&[LAYOUT]),
-    reads("/api/v1/keys", Access::Read, || get(list::list), "List eventual keys in ring order.")
+    reads("/api/v1/keys", Access::Read, || get(list::list), "List eventual keys, in ring order or sorted.")
         .with(list::LIST)
         .limited(OWN_PREFIX)
         .returns::<api::ListResponse<api::ListItem<'_>>>(),
@@ -274,9 +274,9 @@ pub(crate) const ROUTES: &[Route] = &[
     .with(strong::ADVANCE)
     .returns::<api::StrongAdvanceResponse>(),
     reads("/api/v1/status", Access::Read, || get(status::status), "Get the status of this node and the cluster.")
-        .returns::<api::WithWarnings<api::StatusResponse>>(),
+        .returns::<api::WithWarnings<api::StatusDetails>>(),
     reads("/status", Access::Read, || get(status::status), "Get the node and cluster status; alias of /api/v1/status.")
-        .returns::<api::WithWarnings<api::StatusResponse>>(),
+        .returns::<api::WithWarnings<api::StatusDetails>>(),
     reads("/api/v1/ring", Access::Read, || get(status::ring), "Get the hash ring, and optionally a key's owners.")
         .with(&[
             Parameter("key", Kind::Text, "also return the owners and fallback nodes of this key"),
@@ -345,7 +345,7 @@ pub(crate) const ROUTES: &[Route] = &[
         || get(layout::show),
         "Get the layout: its owners, and the progress of rebalancing.",
     )
-    .returns::<api::LayoutResponse>(),
+    .returns::<api::LayoutDetails>(),
     // A plan changes nothing.
     posts(
         "/api/v1/layout/plan",
@@ -353,10 +353,10 @@ pub(crate) const ROUTES: &[Route] = &[
         || post(layout::plan),
         "Preview the data movement that layout changes would cause (dry run).",
     )
-    .body::<api::LayoutChangeRequest>()
-    .returns::<api::PlanResponse>(),
+    .body::<api::LayoutChanges>()
+    .returns::<api::PlanDetails>(),
     posts("/api/v1/layout/apply", Access::Admin, || post(layout::apply), "Apply layout changes as one new version.")
-        .body::<api::LayoutChangeRequest>()
+        .body::<api::LayoutChanges>()
         .returns::<api::LayoutVersionResponse>(),
     posts("/api/v1/layout/revert", Access::Admin, || post(layout::revert), "Revert all layout changes in progress.")
         .returns::<api::LayoutVersionResponse>(),

@@ -7,8 +7,8 @@ use std::time::Duration;
 use prometheus::core::{Collector, Metric as _};
 use prometheus::proto::MetricFamily;
 use prometheus::{
-    Counter, Encoder as _, GaugeVec, Histogram, HistogramOpts, HistogramVec, IntCounter, IntCounterVec, IntGauge,
-    IntGaugeVec, Opts, Registry, TextEncoder,
+    Counter, Encoder as _, Gauge, GaugeVec, Histogram, HistogramOpts, HistogramVec, IntCounter, IntCounterVec,
+    IntGauge, IntGaugeVec, Opts, Registry, TextEncoder,
 };
 use quorate_core::event::{EventKind, OperationKind};
 use quorate_core::membership::ChangeKind;
@@ -197,6 +197,7 @@ pub(crate) struct DiagnosisGauges {
     pub(crate) ready: IntGauge,
     pub(crate) foreign_seeds: IntGauge,
     pub(crate) transfer_stalled: IntGauge,
+    pub(crate) key_index: Gauge,
     pub(crate) audit_buffered: IntGauge,
     pub(crate) audit_lost: IntCounter,
 }
@@ -533,6 +534,10 @@ impl DiagnosisGauges {
                 .gauge("audit_lines_buffered", "Audit log lines held in memory because the file is unwritable."),
             audit_lost: names
                 .counter("audit_lines_lost_total", "Audit log lines dropped because the file was unwritable."),
+            key_index: names.ratio(
+                "key_index_ratio",
+                "Share of this node's store that is in the key index; 0 until the cluster version enables it.",
+            ),
             transfer_stalled: names.gauge(
                 "transfer_stalled_seconds",
                 "Longest time without progress of a rebalancing, hinted handoff or Raft snapshot on this node.",
@@ -617,6 +622,10 @@ impl Registrar {
 
     fn gauges(&self, name: &str, help: &str, label: &str) -> IntGaugeVec {
         self.add(IntGaugeVec::new(options(name, help), &[label]).expect("a good name"))
+    }
+
+    fn ratio(&self, name: &str, help: &str) -> Gauge {
+        self.add(Gauge::with_opts(options(name, help)).expect("a good name"))
     }
 
     fn ratios(&self, name: &str, help: &str, label: &str) -> GaugeVec {

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use quorate_core::broadcast::{EventTimestamp, Notification, QueryId, QueryResult};
+use quorate_core::effects::Outputs;
 use quorate_core::id::{ClusterId, NodeId, Token};
 use quorate_core::layout::{ChangeError, LayoutId};
 use quorate_core::node::{BroadcastSendError, Input, JoinError, Node, Output};
@@ -22,6 +23,7 @@ use super::inbox::Inbox;
 use super::input::ControlInput;
 use super::machine::{Due, Machine};
 use super::outbox::Outbox;
+use super::replication::SharedReplication;
 use crate::server::discovery::Discovery;
 use crate::server::observability::trace;
 use crate::server::peer::Peers;
@@ -51,6 +53,7 @@ pub(super) struct ControlMachine {
     /// The cluster whose ID and member key have been passed to the transport.
     cluster: Option<ClusterId>,
     pub(super) cluster_ids: ClusterIds,
+    pub(super) replication: SharedReplication,
     trace: trace::Membership,
     witness: EventSink,
     /// Notified once the shutdown announcement is durable and has been sent.
@@ -88,6 +91,7 @@ impl ControlMachine {
             next_token,
             cluster: None,
             cluster_ids: ClusterIds::default(),
+            replication: SharedReplication::default(),
             trace,
             witness,
             stopping,
@@ -108,9 +112,13 @@ impl ControlMachine {
     }
 
     fn step(&mut self, now: Time, input: Input) -> Due {
+        self.step_with(now, |node| node.step(now, input))
+    }
+
+    fn step_with(&mut self, now: Time, step: impl FnOnce(&mut Node<Store>) -> Outputs<'_, Output>) -> Due {
         let mut due = Due::default();
         let mut queries = Vec::new();
-        for output in self.node.step(now, input) {
+        for output in step(&mut self.node) {
             match output {
                 Output::Send { to, envelope } => self.outbox.add(to, &envelope),
                 Output::Contact { address, envelope } => {
@@ -166,6 +174,7 @@ impl ControlMachine {
     }
 
     fn share_cluster(&mut self) {
+        self.replication.update(self.node.rings());
         if self.cluster != self.node.cluster()
             && let Some(key) = self.node.member_key()
         {
@@ -212,6 +221,11 @@ impl Machine for ControlMachine {
                 let token = self.new_token();
                 self.layout_requests.insert(token, outcome);
                 self.step(now, Input::Wish { token, wish: request })
+            }
+            ControlInput::ChangeLayout { base, changes, outcome } => {
+                let token = self.new_token();
+                self.layout_requests.insert(token, outcome);
+                self.step_with(now, |node| node.change_layout(now, token, Some(base), changes))
             }
             ControlInput::Leave { outcome } => {
                 let token = self.new_token();

@@ -6,8 +6,8 @@ use bytes::Bytes;
 use quorate_core::broadcast::{EventTimestamp, QueryRequest, QueryResult};
 use quorate_core::cluster_version::ClusterVersion;
 use quorate_core::id::{Address, EventName, NodeId};
-use quorate_core::layout::{ChangeError, LayoutId};
-use quorate_core::listing::{ListError, ListPage, ListRequest};
+use quorate_core::layout::{ChangeError, ChangeSet, LayoutId};
+use quorate_core::listing::{ListError, ListPage, ListRequest, SortedRequest};
 use quorate_core::message::Envelope;
 use quorate_core::node::{BroadcastSendError, JoinError, LayoutRequest, Node, NodeEvent, ShardEvent};
 use quorate_core::shard::{Request, Shard};
@@ -19,6 +19,8 @@ use super::arrival::Arrival;
 use super::callers::{Caller, ReplyBudget, TimedReply};
 use super::machine::Inspection;
 use crate::server::storage::Store;
+
+pub(super) type PageSender = oneshot::Sender<Result<ListPage, ListError>>;
 
 /// An input of the control plane's thread.
 pub(super) enum ControlInput {
@@ -34,6 +36,8 @@ pub(super) enum ControlInput {
     Introduce { address: Address, outcome: oneshot::Sender<Result<NodeId, JoinError>> },
     /// An operator's request for a layout change.
     LayoutRequest { request: LayoutRequest, outcome: oneshot::Sender<Result<LayoutId, ChangeError>> },
+    /// Like [`Self::LayoutRequest`], for changes that were planned for version `base`.
+    ChangeLayout { base: u64, changes: ChangeSet, outcome: oneshot::Sender<Result<LayoutId, ChangeError>> },
     /// A request to leave the cluster permanently. `outcome` is sent once the node starts to leave.
     Leave { outcome: oneshot::Sender<Result<LayoutId, ChangeError>> },
     /// A user event to broadcast. `outcome` receives its timestamp.
@@ -57,7 +61,9 @@ pub(super) enum ShardInput {
     /// Concurrent client requests. `replies` receives all their replies, in request order.
     Batch { requests: Vec<Request>, budget: ReplyBudget, replies: oneshot::Sender<Vec<TimedReply>> },
     /// A client request for a page of keys.
-    List { request: ListRequest, page: oneshot::Sender<Result<ListPage, ListError>> },
+    List { request: ListRequest, page: PageSender },
+    /// A request of a sorted listing.
+    ListSorted { request: SortedRequest, page: PageSender },
     /// An event from the control plane.
     Control(ShardEvent),
     /// An inspection of the state machine.

@@ -17,6 +17,7 @@ mod interval;
 mod liveness;
 mod machine;
 mod outbox;
+mod replication;
 pub(crate) mod restart;
 mod shard;
 mod strong;
@@ -39,8 +40,8 @@ use quorate_core::error::RequestError;
 use quorate_core::event::OperationKind;
 use quorate_core::hash::{Position, Slice};
 use quorate_core::id::{Address, EventName, NodeId};
-use quorate_core::layout::{ChangeError, LayoutId};
-use quorate_core::listing::{ListError, ListPage, ListRequest};
+use quorate_core::layout::{ChangeError, ChangeSet, LayoutId};
+use quorate_core::listing::{ListError, ListPage, ListRequest, SortedRequest};
 use quorate_core::node::{self, BroadcastSendError, JoinError, LayoutRequest, Node, StartError};
 use quorate_core::prefetch::{POLL_INTERVAL, Prefetch};
 use quorate_core::raft::Index;
@@ -63,7 +64,7 @@ use self::control::ControlMachine;
 use self::evaluators::Evaluators;
 use self::event_sink::EventSink;
 use self::inbox::Inbox;
-use self::input::{ControlInput, ShardInput, StrongInput};
+use self::input::{ControlInput, PageSender, ShardInput, StrongInput};
 use self::interval::Interval;
 use self::liveness::Pulse;
 use self::machine::Inspection;
@@ -121,6 +122,7 @@ pub struct ReceivedEvent {
 /// A running node.
 pub struct Runtime {
     pub(crate) cluster_ids: cluster_ids::ClusterIds,
+    pub(crate) replication: replication::SharedReplication,
     clock: Clock,
     store: Store,
     peers: Peers<Inbox>,
@@ -199,15 +201,15 @@ impl Runtime {
         let (left_sender, left) = oneshot::channel();
         let (events, _) = broadcast::channel(EVENTS_WAITING_MAX);
         let discovery = Discovery::new(settings);
-        let received = events.clone();
         let announcements = Announcements::new(shards.clone(), strong.clone());
         let machine =
-            ControlMachine::new(node, peers.clone(), discovery, announcements, received, event_sink, left_sender);
-        let cluster_ids = machine.cluster_ids.clone();
+            ControlMachine::new(node, peers.clone(), discovery, announcements, events.clone(), event_sink, left_sender);
+        let (cluster_ids, replication) = (machine.cluster_ids.clone(), machine.replication.clone());
         pulses.extend(machine::spawn("control".into(), clock, store.clone(), machine, control_inputs)?);
         let (left, interval) = (Mutex::new(Some(left)), Interval::start(store.clone())?);
         Ok(Arc::new(Self {
             cluster_ids,
+            replication,
             clock,
             store,
             peers,
@@ -278,9 +280,17 @@ impl Runtime {
 
     /// Reads a page of keys.
     pub async fn list(&self, request: ListRequest) -> Result<ListPage, ListError> {
-        let shard = &self.shards[shard_of(request.slice(), self.shards.len())];
+        self.page(request.slice(), |page| ShardInput::List { request, page }).await
+    }
+
+    /// Executes one request of a sorted listing.
+    pub(crate) async fn list_sorted(&self, request: SortedRequest) -> Result<ListPage, ListError> {
+        self.page(request.slice(), |page| ShardInput::ListSorted { request, page }).await
+    }
+
+    async fn page(&self, slice: Slice, input: impl FnOnce(PageSender) -> ShardInput) -> Result<ListPage, ListError> {
         let (page, listed) = oneshot::channel();
-        shard.try_send(ShardInput::List { request, page }).map_err(|_| ListError::Overloaded)?;
+        self.shards[shard_of(slice, self.shards.len())].try_send(input(page)).map_err(|_| ListError::Overloaded)?;
         listed.await.unwrap_or_else(|_| Err(ListError::NotReady { reason: "it is stopping".into() }))
     }
 
@@ -342,6 +352,11 @@ impl Runtime {
     /// Returns `None` if this node is stopping.
     pub async fn request_layout_change(&self, request: LayoutRequest) -> Option<Result<LayoutId, ChangeError>> {
         call(&self.control, |outcome| ControlInput::LayoutRequest { request, outcome }).await
+    }
+
+    /// Like [`Self::request_layout_change`], for changes that were planned for version `base`.
+    pub(crate) async fn change_layout(&self, base: u64, changes: ChangeSet) -> Option<Result<LayoutId, ChangeError>> {
+        call(&self.control, |outcome| ControlInput::ChangeLayout { base, changes, outcome }).await
     }
 
     /// Makes this node leave the cluster permanently. Returns once it starts to leave; [`Self::left`] waits for

@@ -3,20 +3,20 @@
 use std::collections::HashMap;
 use std::time::Duration;
 
+use quorate_core::effects::Outputs;
 use quorate_core::error::RequestError;
 use quorate_core::event::OperationKind;
 use quorate_core::id::Token;
-use quorate_core::listing::{ListError, ListPage};
 use quorate_core::shard::{Input, Output, Shard};
 use quorate_core::storage::Seq;
 use quorate_core::time::Time;
-use tokio::sync::{mpsc, oneshot};
+use tokio::sync::mpsc;
 
 use super::callers::{Callers, respond};
 use super::clock::Clock;
 use super::event_sink::EventSink;
 use super::fatal::die;
-use super::input::{ControlInput, ShardInput};
+use super::input::{ControlInput, PageSender, ShardInput};
 use super::machine::{Due, Machine};
 use super::outbox::Outbox;
 use crate::server::observability::trace;
@@ -32,7 +32,7 @@ pub(super) struct ShardMachine {
     pub(super) control: mpsc::Sender<ControlInput>,
     callers: Callers,
     /// Clients that wait for a page of keys.
-    listed: HashMap<Token, oneshot::Sender<Result<ListPage, ListError>>>,
+    listed: HashMap<Token, PageSender>,
     next_list: u64,
     wall_due: Time,
     log: trace::Data,
@@ -56,8 +56,19 @@ impl ShardMachine {
     }
 
     fn step(&mut self, now: Time, input: Input) -> Due {
+        self.step_with(now, |shard| shard.step(now, input))
+    }
+
+    fn await_page(&mut self, page: PageSender) -> Token {
+        let token = Token(self.next_list);
+        self.next_list += 1;
+        self.listed.insert(token, page);
+        token
+    }
+
+    fn step_with(&mut self, now: Time, step: impl FnOnce(&mut Shard<Store>) -> Outputs<'_, Output>) -> Due {
         let mut due = Due::default();
-        for output in self.shard.step(now, input) {
+        for output in step(&mut self.shard) {
             match output {
                 Output::Send { to, envelope } => self.outbox.add(to, &envelope),
                 Output::Reply { token, reply } => self.callers.record_reply(now, token, reply),
@@ -117,10 +128,12 @@ impl Machine for ShardMachine {
                 due
             }
             ShardInput::List { request, page } => {
-                let token = Token(self.next_list);
-                self.next_list += 1;
-                self.listed.insert(token, page);
+                let token = self.await_page(page);
                 self.step(now, Input::List { token, request })
+            }
+            ShardInput::ListSorted { request, page } => {
+                let token = self.await_page(page);
+                self.step_with(now, |shard| shard.list_sorted(now, token, request))
             }
             ShardInput::Control(event) => self.step(now, Input::Control(event)),
             ShardInput::Inspect(inspect) => {

@@ -1,4 +1,4 @@
-//! Logs the node's readiness and warnings as they change.
+//! Logs the node's readiness, warnings and indexing as they change.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -32,6 +32,9 @@ pub(super) async fn run(runtime: Arc<Runtime>, given: Arc<Options>) {
         if let Ok(warnings) = diagnosis::warnings(&runtime, given.clone()).await {
             logged.update_warnings(warnings);
         }
+        if let Ok(Some(ppm)) = diagnosis::indexed_ppm(&runtime).await {
+            logged.update_indexing(ppm < 1_000_000);
+        }
         ready_for = if logged.failed_checks == 0 { ready_for + INTERVAL } else { Duration::ZERO };
         sleep(if ready_for > STEADY_INTERVAL { STEADY_INTERVAL } else { INTERVAL }).await;
     }
@@ -43,6 +46,7 @@ struct Logged {
     readiness: String,
     failed_checks: u64,
     warnings: Vec<NodeWarning>,
+    is_indexing: bool,
 }
 
 impl Logged {
@@ -52,6 +56,14 @@ impl Logged {
         if self.failed_checks.is_multiple_of(CHECKS_PER_LINE) && self.readiness != line {
             tracing::info!("{line}");
             self.readiness = line;
+        }
+    }
+
+    fn update_indexing(&mut self, is_indexing: bool) {
+        match (std::mem::replace(&mut self.is_indexing, is_indexing), is_indexing) {
+            (false, true) => tracing::info!("building the key index; `quorate status` shows the progress"),
+            (true, false) => tracing::info!("the key index is complete"),
+            _ => {}
         }
     }
 

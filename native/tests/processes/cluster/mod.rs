@@ -8,4 +8,5 @@ pub(super) mod identity;
 pub(super) mod ownership;
 pub(super) mod readiness;
 pub(super) mod removed_nodes;
+pub(super) mod replication;
 pub(super) mod under_load;

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use quorate::Client;
+use quorate_client::api::encoded;
 use serde_json::{Value, json};
 
 use crate::cluster::under_load::wait_settled;
@@ -49,6 +50,47 @@ fn keys_are_listed_page_by_page_through_any_node() {
     assert_eq!(texts(&pages(nodes, "prefix=%25")), ["%"].into());
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn ranges_are_listed_in_byte_order_by_http_the_client_and_the_command() {
+    let mut cluster = Cluster::settled(4);
+    let client = Client::connect(cluster.addresses()).await.expect("connects");
+    let mut keys: BTreeSet<String> = (0..150).map(|number| format!("user:{number}")).collect();
+    keys.extend(["Zoo", "a b&c", "user", "user;", "é", "\u{ffff}", "😀"].map(String::from));
+    for key in &keys {
+        client.put(key, "x").await.expect("written");
+    }
+    for number in 20..40 {
+        let key = keys.take(&format!("user:{number}")).expect("it was written");
+        client.delete(&key).await.expect("deleted");
+    }
+    cluster.nodes.pop().expect("a node").kill();
+    let cases = [
+        ("", "", ""),
+        ("user:", "", ""),
+        ("user:1", "user:12", "user:5"),
+        ("", "a b&c", "é"),
+        ("", "z", "a"),
+        ("user:", "A", "v"),
+    ];
+    for ((prefix, from, to), limit) in cases.into_iter().zip([1_000, 7, 1].into_iter().cycle()) {
+        let is_listed = |key: &&str| key.starts_with(prefix) && *key >= from && (to.is_empty() || *key < to);
+        let expected: Vec<&str> = keys.iter().map(String::as_str).filter(is_listed).collect();
+        let end = if to.is_empty() { String::new() } else { format!("&to={}", encoded(to)) };
+        let query = format!("order=key&limit={limit}&prefix={prefix}&from={}{end}", encoded(from));
+        assert_eq!(pages(&cluster.nodes, &query), expected, "{query}");
+        let summaries = pages(&cluster.nodes, &format!("{query}&summary=true"));
+        assert!(summaries.iter().map(|summary| &summary["key"]).eq(&expected), "{query}: {summaries:?}");
+        let flags = ["keys", "--prefix", prefix, "--from", from, "--to", to];
+        let printed = cluster.nodes[0].cli(&flags[..if to.is_empty() { 5 } else { 7 }]).expect("it lists");
+        assert_eq!(printed.lines().collect::<Vec<_>>(), expected, "{flags:?}");
+    }
+    let (mut listed, mut found) = (client.sorted_keys("user:", "user:148"..="user:16"), Vec::new());
+    while let Some(key) = listed.next().await {
+        found.push(key.expect("three of four nodes are alive"));
+    }
+    assert_eq!(found, ["user:148", "user:149", "user:15", "user:16"]);
+}
+
 #[test]
 fn a_list_with_values_includes_types_siblings_and_contexts() {
     let cluster = Cluster::start(1, &[]);
@@ -75,9 +117,19 @@ fn invalid_list_parameters_are_rejected_by_name() {
     let cluster = Cluster::start(1, &[]);
     let node = &cluster.nodes[0];
     for (method, query, part) in [
-        ("GET", "perfix=a", "unknown parameter \"perfix\": expected one of prefix, limit, after, values, summary"),
+        (
+            "GET",
+            "perfix=a",
+            "unknown parameter \"perfix\": expected one of prefix, order, from, to, limit, after, values, summary",
+        ),
         ("GET", "limit=0", "limit must be 1 to 10000"),
         ("GET", "after=7", "invalid cursor \"7\""),
+        ("GET", "order=value", "order must be key or ring"),
+        ("GET", "from=a", "from needs order=key"),
+        ("GET", "order=ring&to=a", "to needs order=key"),
+        ("GET", "order=key&after=7fffffffffffffff", "belongs to a listing in ring order"),
+        ("GET", "after=k.YQ", "belongs to a sorted listing"),
+        ("GET", "order=key&after=k.%25", "invalid cursor"),
         ("GET", "values=1", "values must be true or false"),
         ("DELETE", "", "the parameter prefix is missing"),
         ("DELETE", "prefix=a&limit=1", "unknown parameter \"limit\""),
@@ -99,6 +151,11 @@ fn too_few_owners_are_an_error_with_the_cursor() {
     let response = cluster.nodes[0].get("/api/v1/keys?after=7fffffffffffffff&timeout_ms=300");
     assert_eq!((response.status, response.code()), (503, "quorum_not_met".into()));
     assert_eq!(response.json()["error"]["after"], "7fffffffffffffff");
+    let error = cluster.nodes[0].get("/api/v1/keys?order=key&after=k.YQ&timeout_ms=300").json()["error"].clone();
+    assert_eq!(
+        [&error["code"], &error["after"], &error["skip_to"]],
+        [&json!("quorum_not_met"), &json!("k.YQ"), &Value::Null]
+    );
 }
 
 #[test]
@@ -150,6 +207,7 @@ fn the_commands_list_and_delete() {
     let all = |keys: &[&str]| keys.iter().map(|key| (*key).to_owned()).collect::<BTreeSet<_>>();
     assert_eq!(lines(cli(&["keys"])), all(&["a:1", "a:2", "b"]));
     assert_eq!(lines(cli(&["keys", "--prefix", "a:", "--json"])), all(&["\"a:1\"", "\"a:2\""]));
+    assert_eq!(cli(&["keys", "--sorted"]), "a:1\na:2\nb\n");
     assert_eq!(cli(&["delete", "--prefix", "a:"]), "quorate: nothing was changed: add --yes to confirm\n");
     assert_eq!(cli(&["delete", "--prefix", "a:", "--yes"]), "2 keys deleted\n");
     assert_eq!(cli(&["keys"]), "b\n");

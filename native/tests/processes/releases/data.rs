@@ -50,6 +50,18 @@ fn assert_reads(node: &Node, fixture: &Path, fields: &[&str]) {
     }
 }
 
+/// Waits for the key indexes, and compares the sorted listing with the one in ring order.
+fn assert_indexed(cluster: &Cluster) {
+    for node in &cluster.nodes {
+        wait_until("the keys are indexed", || node.get("/api/v1/status").json()["key_index_percent"] == 100.0);
+    }
+    let listed = |flags| cluster.nodes[0].cli(flags).expect("it lists").lines().map(str::to_owned).collect::<Vec<_>>();
+    let mut expected = listed(&["keys"][..]);
+    expected.sort();
+    assert!(expected.len() >= 8, "{expected:?}");
+    assert_eq!(listed(&["keys", "--sorted"]), expected);
+}
+
 fn opens_whole_and_upgrades(state: &str) {
     let fields = [&CONTENT[..], &VERSION].concat();
     for (release, root) in RELEASES.map(|release| (release, unpack(release))) {
@@ -60,12 +72,16 @@ fn opens_whole_and_upgrades(state: &str) {
             let mut cluster = Cluster::start_with(3, &flags, |node| node.directory = fixture.join(&node.id));
             let node = &cluster.nodes[0];
             assert_reads(node, &fixture, &fields);
+            assert_eq!(node.get("/api/v1/keys?order=key").code(), "upgrade_unfinished");
+            let change = json!({ "replication": { "r": 3 } });
+            assert_eq!(node.post("/api/v1/layout/plan", &change).code(), "upgrade_unfinished");
             wait_until("the upgrade finishes", || node.cli(&["upgrade", "finish"]).is_ok());
             wait_until("a strong key is written", || node.cli(&["strong", "put", "upgraded", "1"]).is_ok());
             cluster.nodes.iter_mut().for_each(Node::kill);
             cluster.restart_all();
             assert_reads(&cluster.nodes[1], &fixture, &fields);
             wait_until("the strong key is read", || cluster.nodes[2].get("/api/v1/strong/data/upgraded").status == 200);
+            assert_indexed(&cluster);
         }
     }
 }

@@ -192,6 +192,15 @@ fn a_token_with_prefixes_reaches_its_keys_and_no_others() {
     let statuses: Vec<&Value> = outcomes.as_array().expect("a list").iter().map(|outcome| &outcome["status"]).collect();
     assert_eq!(statuses, [200, 403, 403], "{outcomes}");
 
+    // Neither bounds nor a cursor widen the prefix of a listing.
+    for key in ["a", "shop:1", "z"] {
+        let admin = [("Authorization", &*format!("Bearer {ADMIN}"))];
+        assert_eq!(node.request("PUT", &format!("/api/v1/data/{key}"), &admin, b"1").status, 200);
+    }
+    let listed = |query: &str| send("GET", &format!("/api/v1/keys?order=key&{query}"), "");
+    assert_eq!(listed("prefix=shop:&from=A&to=zz&after=k.QQ").json()["keys"], json!(["shop:1"]));
+    assert_eq!(listed("from=shop:&to=shop;").status, 403);
+
     let interface = node.get("/openapi.json").json();
     for (path, methods) in interface["paths"].as_object().expect("paths") {
         for (method, about) in methods.as_object().expect("methods") {

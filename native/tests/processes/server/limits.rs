@@ -107,6 +107,11 @@ fn eventual_key_rows() -> Vec<Row> {
         ),
         ("Response to a batch", size(server::BATCH_RESPONSE_BYTES_MAX), "further reads get `429 overloaded`"),
         ("Lists in progress per shard", core::LISTINGS_MAX.to_string(), OVERLOADED),
+        (
+            "Sorted lists in progress",
+            core::SORTED_LISTINGS_MAX.to_string(),
+            "the request waits until its timeout, then `429 overloaded`",
+        ),
         ("Data that one list reads", listed, CURSOR),
         ("Eventual keys that one request deletes by prefix", server::DELETED_KEYS_MAX.to_string(), CURSOR),
     ]

@@ -5,9 +5,10 @@ use std::sync::Arc;
 use axum::extract::{Request, State};
 use axum::response::Response;
 use quorate_client::api::{
-    LayoutForceRequest, LayoutOwner, LayoutProgress, LayoutResponse, LayoutVersionResponse, PlanBasis, PlanNode,
-    PlanResponse, PlanTransfer, RebalancingStatus,
+    LayoutDetails, LayoutForceRequest, LayoutOwner, LayoutProgress, LayoutReplication, LayoutResponse,
+    LayoutVersionResponse, PlanBasis, PlanDetails, PlanNode, PlanResponse, PlanTransfer, RebalancingStatus,
 };
+use quorate_core::config::Replication;
 use quorate_core::hash::SLICES;
 use quorate_core::id::NodeId;
 use quorate_core::layout::{Change, ChangeError, LayoutId, Move, Plan, Progress, Role};
@@ -15,8 +16,8 @@ use quorate_core::node::{LayoutRequest, Node};
 use quorate_core::ring::Place;
 
 use super::layout_change::{self, ChangesBody, removal};
-use super::rebalancing;
 use super::risk::Risk;
+use super::{plan_warnings, rebalancing};
 use crate::server::http::App;
 use crate::server::http::common::convert::{percent, strings};
 use crate::server::http::common::error::ApiError;
@@ -37,9 +38,17 @@ impl App {
 
 /// Returns the newest layout and the progress of rebalancing.
 pub(crate) async fn show(State(app): State<Arc<App>>) -> Result<Response, ApiError> {
-    let (layout, layout_snapshot) = app.runtime.node(|node| (newest_layout(node), node.layout_snapshot())).await?;
+    let (layout, replication, layout_snapshot) =
+        app.runtime.node(|node| (newest_layout(node), node.rings().replication(), node.layout_snapshot())).await?;
     let RebalancingStatus { waits_for, remedy } = rebalancing::status(&layout_snapshot);
-    Ok(response::json(&LayoutResponse { waits_for, remedy, ..layout }))
+    let mut details = LayoutDetails::default();
+    (details.layout, details.replication) =
+        (LayoutResponse { waits_for, remedy, ..layout }, Some(numbers(replication)));
+    Ok(response::json(&details))
+}
+
+const fn numbers(Replication { n, r, w }: Replication) -> LayoutReplication {
+    LayoutReplication::new(n.get(), r.get(), w.get())
 }
 
 /// Describes the newest layout, except for the nodes that rebalancing waits for.
@@ -83,7 +92,7 @@ fn version_of(id: LayoutId) -> LayoutVersionResponse {
 /// Previews the data movement that changes would cause, without applying them.
 pub(crate) async fn plan(State(app): State<Arc<App>>, request: Request) -> Result<Response, ApiError> {
     let body: ChangesBody = app.read_json(request, BODY_BYTES_MAX).await?;
-    let (layout, plan, layout_snapshot) = app
+    let (layout, plan, layout_snapshot, [before, after]) = app
         .runtime
         .node(move |node| {
             let changes = layout_change::changes(&body, node)?;
@@ -91,28 +100,42 @@ pub(crate) async fn plan(State(app): State<Arc<App>>, request: Request) -> Resul
             if let Some(planned) = body.base.filter(|base| *base != current) {
                 return Err(ChangeError::Stale { planned, current }.into());
             }
-            let (layout, plan) = node.plan(&changes)?;
-            Ok::<_, ApiError>((layout, plan, node.layout_snapshot()))
+            let (layout, plan) = node.plan_all(&changes)?;
+            let before = (node.rings().replication(), node.rings().layout().len());
+            let after = (changes.replication.unwrap_or(before.0), layout.len());
+            Ok::<_, ApiError>((layout, plan, node.layout_snapshot(), [before, after]))
         })
         .await??;
-    Ok(response::json(&plan_response(&app, layout.version(), &plan, &layout_snapshot.blockers_of(&layout))))
+    let replicas = [before, after].map(|(replication, owners)| replication.among(owners).n.get());
+    let mut details = PlanDetails::default();
+    details.plan = plan_response(&app, layout.version(), &plan, replicas, &layout_snapshot.blockers_of(&layout));
+    details.warnings = plan_warnings::warnings(before, after);
+    if before.0 != after.0 {
+        details.replication = Some(numbers(after.0));
+        details.plan.note += "; owners also compare the ranges that they keep, and copy what they lack";
+    }
+    Ok(response::json(&details))
 }
 
-fn plan_response(app: &App, version: u64, plan: &Plan, blockers: &[NodeId]) -> PlanResponse {
+/// `replicas` has the number of replicas of each key before and after the change.
+fn plan_response(app: &App, version: u64, plan: &Plan, replicas: [u8; 2], blockers: &[NodeId]) -> PlanResponse {
     let me = &app.settings.node_id;
     let stored_bytes = app.runtime.store().disk_bytes();
     let own_ppm = plan.moves.get(me).map_or(0, |own| own.before_ppm);
-    let estimate = |ppm: u64| {
-        let bytes = u128::from(stored_bytes) * u128::from(ppm) / u128::from(own_ppm.max(1));
+    // A share is relative to all replicas of its own layout.
+    let [before, after] = replicas.map(u128::from);
+    let estimate = |ppm: u64, replicas: u128| {
+        let bytes = u128::from(stored_bytes) * u128::from(ppm) * replicas / (u128::from(own_ppm.max(1)) * before);
         (own_ppm > 0 && stored_bytes > 0).then(|| u64::try_from(bytes).unwrap_or(u64::MAX))
     };
-    let transfer = |ppm, ranges| PlanTransfer { percent: percent(ppm), ranges, bytes: estimate(ppm) };
+    let transfer =
+        |ppm, ranges, replicas| PlanTransfer { percent: percent(ppm), ranges, bytes: estimate(ppm, replicas) };
     let node = |(id, moved): (&NodeId, &Move)| PlanNode {
         node_id: id.to_string(),
         share_before_percent: percent(moved.before_ppm),
         share_after_percent: percent(moved.after_ppm),
-        takes: transfer(moved.takes_ppm, moved.ranges_taken),
-        gives: transfer(moved.gives_ppm, moved.ranges_given),
+        takes: transfer(moved.takes_ppm, moved.ranges_taken, after),
+        gives: transfer(moved.gives_ppm, moved.ranges_given, before),
     };
     let note = "dry run: no data has moved; bytes are estimated from the stored size and ring share of the node in \
                 estimated_from, and are null if it stores nothing on disk or owns nothing";
@@ -136,7 +159,7 @@ pub(crate) async fn apply(State(app): State<Arc<App>>, request: Request) -> Resu
         ));
     };
     let changes = app.runtime.node(move |node| layout_change::changes(&body, node)).await??;
-    let id = app.propose_layout(LayoutRequest::Changes { base: Some(base), changes }).await?;
+    let id = app.runtime.change_layout(base, changes).await.ok_or_else(ApiError::interrupted)??;
     Ok(response::json(&version_of(id)))
 }
 
@@ -164,10 +187,9 @@ pub(crate) async fn force(State(app): State<Arc<App>>, request: Request) -> Resu
     }
     app.check_layout_force(lost.clone(), token.as_deref()).await?;
     let changes: Vec<Change> = lost.iter().cloned().map(removal).collect();
-    let replication = app.settings.core.cluster.replication;
     let planned = changes.clone();
     let risk = move |node: &Node<Store>| {
-        node.plan_force(&planned).map(|_| Risk::of(node.rings(), &node.layout_snapshot(), &lost, replication))
+        node.plan_force(&planned).map(|_| Risk::of(node.rings(), &node.layout_snapshot(), &lost))
     };
     let risk = app.runtime.node(risk).await??;
     if !i_know_what_is_lost {

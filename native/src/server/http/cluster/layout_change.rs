@@ -3,10 +3,10 @@
 use std::collections::BTreeSet;
 use std::num::NonZeroU16;
 
-use quorate_client::api::LayoutChangeRequest;
-use quorate_core::config::Strategy;
+use quorate_client::api::{LayoutChanges, ReplicationChange};
+use quorate_core::config::{Replication, Strategy};
 use quorate_core::id::{NodeId, Zone};
-use quorate_core::layout::{Change, ExclusionReason};
+use quorate_core::layout::{Change, ChangeError, ChangeSet, ExclusionReason};
 use quorate_core::membership::State as MemberState;
 use quorate_core::node::Node;
 
@@ -18,14 +18,14 @@ use crate::server::storage::Store;
 const WEIGHT_MAX: u16 = 100;
 
 /// The body of a layout change, with validated names.
-pub(crate) type ChangesBody = LayoutChangeRequest<NodeId, Zone, Strategy>;
+pub(crate) type ChangesBody = LayoutChanges<NodeId, Zone, Strategy>;
 
 impl Form<'_> for ChangesBody {
-    const FORMAT: &'static str = r#"{"remove": [NODE, ..], "replace": {OLD: NEW}, "weight": {NODE: NUMBER}, "zone": {NODE: ZONE}, "strategy": {PREFIX: "siblings" or "lww"}, "base": VERSION}, where each field is optional"#;
+    const FORMAT: &'static str = r#"{"remove": [NODE, ..], "replace": {OLD: NEW}, "weight": {NODE: NUMBER}, "zone": {NODE: ZONE}, "strategy": {PREFIX: "siblings" or "lww"}, "replication": {"n": N, "r": R, "w": W}, "base": VERSION}, where each field is optional"#;
 }
 
 /// Converts the body to the core's changes.
-pub(crate) fn changes(body: &ChangesBody, node: &Node<Store>) -> Result<Vec<Change>, ApiError> {
+pub(crate) fn changes(body: &ChangesBody, node: &Node<Store>) -> Result<ChangeSet, ApiError> {
     let mut changes: Vec<Change> = body.remove.iter().cloned().map(removal).collect();
     for (old, new) in &body.replace {
         changes.push(replacement(node, old, new)?);
@@ -38,13 +38,30 @@ pub(crate) fn changes(body: &ChangesBody, node: &Node<Store>) -> Result<Vec<Chan
     for (prefix, &strategy) in &body.strategy {
         changes.push(Change::Strategy { prefix: prefix.clone(), strategy });
     }
-    if changes.is_empty() {
+    let replication = body.replication.filter(|change| *change != ReplicationChange::default());
+    if changes.is_empty() && replication.is_none() {
         return Err(ApiError::invalid(
             "the body contains no change: set at least one of \"remove\": [NODE], \"replace\": {OLD: NEW}, \
-             \"weight\": {NODE: 2}, \"zone\": {NODE: ZONE}, \"strategy\": {PREFIX: \"lww\"}",
+             \"weight\": {NODE: 2}, \"zone\": {NODE: ZONE}, \"strategy\": {PREFIX: \"lww\"}, \
+             \"replication\": {\"n\": 5, \"r\": 3, \"w\": 3}",
         ));
     }
-    Ok(changes)
+    let current = node.rings().id.version;
+    if let Some(planned) = body.base.filter(|base| *base != current && replication.is_some()) {
+        // The omitted numbers would come from another layout than the one that the operator has seen.
+        return Err(ChangeError::Stale { planned, current }.into());
+    }
+    let mut set = ChangeSet::from(changes);
+    set.replication = replication.map(|change| changed_replication(node.rings().replication(), change)).transpose()?;
+    Ok(set)
+}
+
+fn changed_replication(before: Replication, change: ReplicationChange) -> Result<Replication, ApiError> {
+    let [n, r, w] = [(change.n, before.n), (change.r, before.r), (change.w, before.w)]
+        .map(|(given, before)| given.unwrap_or_else(|| before.get()));
+    Replication::new(n, r, w).map_err(|error| {
+        ApiError::invalid(format!("{error}. Nothing was changed. Omitted numbers keep their values, now {before}"))
+    })
 }
 
 /// Returns the change that removes a node from the ring.

@@ -6,6 +6,7 @@ pub(super) mod layout;
 pub(super) mod layout_change;
 pub(super) mod limits;
 pub(super) mod members;
+mod plan_warnings;
 pub(super) mod rebalancing;
 pub(super) mod recovery_check;
 pub(super) mod risk;

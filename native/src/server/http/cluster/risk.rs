@@ -4,7 +4,6 @@
 use std::fmt;
 
 use quorate_client::api::LayoutRisk;
-use quorate_core::config::Replication;
 use quorate_core::hash::Slice;
 use quorate_core::id::NodeId;
 use quorate_core::layout::{LayoutSnapshot, Rings};
@@ -17,16 +16,10 @@ use crate::server::http::common::convert::{percent, strings};
 pub(crate) struct Risk(LayoutRisk);
 
 impl Risk {
-    pub(crate) fn of(
-        rings: &Rings,
-        layout_snapshot: &LayoutSnapshot,
-        lost: &[NodeId],
-        replication: Replication,
-    ) -> Self {
-        let write_quorum = usize::from(replication.w.get());
+    pub(crate) fn of(rings: &Rings, layout_snapshot: &LayoutSnapshot, lost: &[NodeId]) -> Self {
         let (mut all, mut gone, mut doubtful) = (0_u128, 0_u128, 0_u128);
         for slice in Slice::all() {
-            let mut first = slice.first();
+            let (mut first, write_quorum) = (slice.first(), usize::from(rings.reading(slice).replication().w.get()));
             // The data is with the owners that serve reads; the newest layout may not have the lost nodes any more.
             for (last, owners) in rings.reading(slice).ring.arcs_of(slice) {
                 let width = u128::from(last.0 - first.0) + 1;

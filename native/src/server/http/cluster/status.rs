@@ -10,8 +10,8 @@ use hyper::{HeaderMap, Uri};
 use quorate_client::api::{
     AntiEntropyStatus, ClusterSummary, CollectionBlocker, CollectionStatus, HintCounts, KeyConflict, LivenessResponse,
     MessageCounts, NodeWarning, OperationLogEntries, OperationLogEntry, ReadinessResponse, ReplicationStatus,
-    RequestCounts, RingOwner, RingResponse, RingSummary, RingToken, StatusResponse, StorageStatus, StrongKeysSummary,
-    VectorClock, VectorClockResponse, WithWarnings,
+    RequestCounts, RingOwner, RingResponse, RingSummary, RingToken, StatusDetails, StatusResponse, StorageStatus,
+    StrongKeysSummary, VectorClock, VectorClockResponse, WithWarnings,
 };
 use quorate_core::hash::Position;
 use quorate_core::id::NodeId;
@@ -27,7 +27,7 @@ use quorate_core::view::{AntiEntropyView, TombstoneGcView};
 use super::rebalancing;
 use crate::epoch;
 use crate::server::diagnosis::{self, roster};
-use crate::server::http::common::convert::strings;
+use crate::server::http::common::convert::{percent, strings};
 use crate::server::http::common::error::ApiError;
 use crate::server::http::common::query::Query;
 use crate::server::http::common::response;
@@ -40,7 +40,11 @@ use crate::server::storage::Store;
 
 /// Returns the status of this node and the cluster.
 pub(crate) async fn status(State(app): State<Arc<App>>) -> Result<Response, ApiError> {
-    Ok(response::json(&status_of(&app).await?))
+    let (WithWarnings { response, warnings, .. }, mut details) = (status_of(&app).await?, StatusDetails::default());
+    details.status = response;
+    // Rounded down, so that 100 means complete.
+    details.key_index_percent = diagnosis::indexed_ppm(&app.runtime).await?.map(|ppm| percent(ppm / 1_000 * 1_000));
+    Ok(response::json(&WithWarnings::new(details, warnings)))
 }
 
 /// Collects this node's status.
@@ -57,9 +61,9 @@ async fn status_fields(app: &App) -> Result<StatusResponse, ApiError> {
     let not_ready = diagnosis::not_ready(&app.runtime).await?;
     let handed_over = app.runtime.node(Node::slices_handed_over).await?;
     let coordinated = app.runtime.shards(Shard::requests_in_flight).await?.into_iter().sum();
-    let replication = app.settings.core.cluster.replication;
+    let (replication, most) = (rings.replication(), rings.replication_max());
     let (n, r, w) = (replication.n.get(), replication.r.get(), replication.w.get());
-    let needed = usize::from(r.max(w)).min(rings.layout().len());
+    let needed = usize::from(most.r.max(most.w).get()).min(rings.layout().len());
     let [sent, dropped, received, malformed] = app.runtime.message_counts();
     let store = app.runtime.store();
     let corrupt_at = app.history().corrupt_at();

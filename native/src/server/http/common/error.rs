@@ -345,9 +345,11 @@ impl From<ListError> for ApiError {
         };
         let api = Self::new(failure, error.to_string()).retryable(error.is_retryable());
         match error {
-            ListError::Overloaded => {
-                api.with_limits(format_args!("{} lists at a time per shard", limits::LISTINGS_MAX))
-            }
+            ListError::Overloaded => api.with_limits(format_args!(
+                "{} lists at a time per shard, and {} sorted ones per node",
+                limits::LISTINGS_MAX,
+                limits::SORTED_LISTINGS_MAX
+            )),
             _ => api,
         }
     }

@@ -30,15 +30,15 @@ impl App {
     /// Computes availability from this node's view of the owners. Counts no keys while all owners are alive.
     pub(crate) async fn served(&self) -> Result<Served, ApiError> {
         let (rings, down) = self.runtime.node(|node| (node.rings().clone(), down(node))).await?;
-        self.count_keys(Outage::of(&rings, self.settings.core.cluster.replication, |owner| down.contains(owner))).await
+        self.count_keys(Outage::current(&rings, |owner| down.contains(owner))).await
     }
 
     /// Finds the keys with an owner that is down: those for which a read of all replicas would fail.
     pub(crate) async fn under_replicated(&self) -> Result<UnderReplicatedKeys, ApiError> {
         let (rings, down) = self.runtime.node(|node| (node.rings().clone(), down(node))).await?;
-        let replication = self.settings.core.cluster.replication;
+        let replication = rings.replication_max();
         if down.is_empty() {
-            let fewest_replicas = usize::from(replication.n.get()).min(rings.layout().len());
+            let fewest_replicas = rings.replication().among(rings.layout().len()).n.get().into();
             return Ok(UnderReplicatedKeys { ring_percent: 0.0, keys: Some(0), fewest_replicas });
         }
         let all = Replication { r: replication.n, ..replication };

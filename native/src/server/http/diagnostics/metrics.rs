@@ -30,11 +30,13 @@ pub(crate) async fn metrics(State(app): State<Arc<App>>) -> Result<Response, Api
     let strong = app.runtime.strong_status().await?;
     let is_ready = diagnosis::not_ready(&app.runtime).await?.is_none();
     let stalled_for = diagnosis::transfer_stalled_for(&app.runtime).await?;
+    let indexed_ppm = diagnosis::indexed_ppm(&app.runtime).await?;
     // One scrape at a time, because sampled metrics are reset and then set again.
     let _turn = app.scraping.lock().await;
     let to = &app.metrics.looked_up;
     to.diagnosis.ready.set(i64::from(is_ready));
     to.diagnosis.transfer_stalled.set(gauged(stalled_for.as_secs()));
+    to.diagnosis.key_index.set(percent(indexed_ppm.unwrap_or(0)) / 100.0);
     control.write(to);
     ShardNumbers::write(&shards, to);
     for (state, ppm, keys) in served.amounts() {

@@ -1,6 +1,8 @@
 //! The routes that list eventual keys and delete them by prefix. They translate between HTTP and the core's pages, and
 //! keep no state between requests.
 
+mod sorted;
+
 use std::sync::Arc;
 
 use axum::extract::{Request, State};
@@ -13,7 +15,9 @@ use quorate_core::hash::Position;
 use quorate_core::id::NodeId;
 use quorate_core::layout::Rings;
 use quorate_core::limits::PAGE_BYTES_MAX;
-use quorate_core::listing::{Detail, ListError, ListRequest, ListedKey, Walk, cursor_text, parse_cursor};
+use quorate_core::listing::{
+    Detail, ListError, ListRequest, ListedKey, Walk, cursor_text, parse_cursor, parse_key_cursor,
+};
 use quorate_core::shard::Request as CoreRequest;
 
 use super::single_key;
@@ -38,6 +42,9 @@ const TIMEOUT: Parameter = Parameter("timeout_ms", Kind::Whole, "time to wait fo
 /// The parameters of a list.
 pub(crate) const LIST: &[Parameter] = &[
     PREFIX,
+    Parameter("order", Kind::Text, "key: sorted by UTF-8 bytes; ring, the default: by hash, which is cheaper"),
+    Parameter("from", Kind::Text, "with order=key: only keys from this one on, inclusive"),
+    Parameter("to", Kind::Text, "with order=key: only keys before this one, exclusive"),
     LIMIT,
     AFTER,
     Parameter("values", Kind::Flag, "true: also return each key's values and their causal context"),
@@ -63,12 +70,15 @@ pub(crate) async fn list(State(app): State<Arc<App>>, request: Request) -> Resul
         return Err(ApiError::invalid("values and summary cannot be combined: send only one"));
     }
     let detail = if with_values || with_summary { Detail::Values } else { Detail::Keys };
-    let (found, after) = app.walk(&query, detail, limit).await?;
+    let (found, after) = match sorted::is_sorted(&query)? {
+        true => app.walk_sorted(&query, detail, limit).await?,
+        false => app.walk(&query, detail, limit).await.map(|(found, after)| (found, cursor(after)))?,
+    };
     let item = |found| {
         if with_summary { Flagged::Shown(ListItem::Summary(summary(found))) } else { list_item(found, with_values) }
     };
     let keys = found.iter().map(item).collect();
-    Ok(response::json(&ListResponse { keys, after: cursor(after) }))
+    Ok(response::json(&ListResponse { keys, after }))
 }
 
 /// Deletes the next keys with a prefix.
@@ -133,6 +143,10 @@ fn summary(found: &ListedKey) -> KeySummary {
     }
 }
 
+fn invalid_cursor(text: &str) -> ApiError {
+    ApiError::invalid(format!("invalid cursor {text:?}: pass the \"after\" of the previous response"))
+}
+
 /// Formats the cursor for the next request; `None` at the end of the ring.
 fn cursor(after: Option<Position>) -> Option<String> {
     after.filter(|after| *after < Position::MAX).map(cursor_text)
@@ -146,10 +160,11 @@ impl App {
         detail: Detail,
         limit: usize,
     ) -> Result<(Vec<ListedKey>, Option<Position>), ApiError> {
-        let parse = |text: &str| {
-            let message =
-                || ApiError::invalid(format!("invalid cursor {text:?}: pass the \"after\" of the previous response"));
-            parse_cursor(text).ok_or_else(message)
+        let parse = |text: &str| match parse_key_cursor(text) {
+            Some(_) => {
+                Err(ApiError::invalid("the cursor belongs to a sorted listing: list with order=key, or start over"))
+            }
+            None => parse_cursor(text).ok_or_else(|| invalid_cursor(text)),
         };
         let after = query.get("after").map(parse).transpose()?;
         let timeout = query.bounded_timeout()?;

@@ -22,17 +22,13 @@ const FAILURES_MAX: u8 = 6;
 pub(crate) struct Quorum {
     runtime: Arc<Runtime>,
     port: Port,
-    /// The smaller of R and W. With fewer nodes, no command on eventual keys succeeds.
-    replicas_min: usize,
     failures: AtomicU8,
 }
 
 impl Quorum {
     /// Starts the checks, if the port is open.
     pub(crate) fn start(runtime: Arc<Runtime>, settings: &Settings, port: Port) -> Arc<Self> {
-        let replication = settings.core.cluster.replication;
-        let replicas_min = replication.r.min(replication.w).get().into();
-        let quorum = Arc::new(Self { runtime, port, replicas_min, failures: AtomicU8::new(0) });
+        let quorum = Arc::new(Self { runtime, port, failures: AtomicU8::new(0) });
         if port.address(settings).is_some() {
             tokio::spawn(monitor(Arc::downgrade(&quorum)));
         }
@@ -56,7 +52,9 @@ impl Quorum {
     async fn is_reachable(&self) -> Result<bool, NoResponse> {
         let (nodes, owners) = self.reachable_nodes().await?;
         if self.port == Port::Eventual {
-            return Ok(owners > 0 && nodes.len() >= self.replicas_min.min(owners));
+            // With fewer nodes than the smaller of R and W, no command on eventual keys succeeds.
+            let replication = self.runtime.replication.newest().among(owners);
+            return Ok(owners > 0 && nodes.len() >= replication.r.min(replication.w).get().into());
         }
         let status = self.runtime.strong_status().await?;
         let voters = status.seats.iter().filter(|member| member.votes);

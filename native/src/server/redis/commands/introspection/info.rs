@@ -4,6 +4,8 @@ use std::fmt::{Display, Write as _};
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
+use quorate_core::hash::Slice;
+use quorate_core::layout::{Active, Rings};
 use quorate_redis::number::integer;
 use quorate_redis::{Error, REDIS_VERSION, Reply};
 
@@ -160,8 +162,10 @@ pub(super) async fn wait(Call { service, session, args, .. }: Call<'_>) -> Resul
             .await
             .map(|status| status.seats.iter().filter(|member| member.votes).count() / 2 + 1),
         Port::Eventual => {
-            let owners = service.runtime.node(|node| node.rings().layout().len()).await;
-            owners.map(|owners| owners.min(service.settings.core.cluster.replication.w.get().into()))
+            // A write has the quorums of all active layouts, but perhaps not that of the newest if it preceded it.
+            let quorum = |active: &Active| active.layout.len().min(active.replication().w.get().into());
+            let least = move |rings: &Rings| Slice::all().map(|slice| quorum(rings.reading(slice))).min().unwrap_or(0);
+            service.runtime.node(move |node| least(node.rings())).await
         }
     };
     Ok(Reply::count(quorum.map_err(Error::new)?.saturating_sub(1)))

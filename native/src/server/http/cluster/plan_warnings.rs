@@ -1,0 +1,61 @@
+//! What a change of the replication weakens, in sentences for the plan.
+
+use quorate_core::config::Replication;
+
+/// Describes what is weaker `after` a change than `before`. Each has the number of owners of its layout.
+pub(super) fn warnings(before: (Replication, usize), after: (Replication, usize)) -> Vec<String> {
+    let (wanted, owners) = after;
+    if wanted == before.0 {
+        return Vec::new();
+    }
+    let numbers = |(replication, owners): (Replication, usize)| {
+        let Replication { n, r, w } = replication.among(owners);
+        (n.get(), r.get(), w.get())
+    };
+    let ((old_n, old_r, old_w), (n, r, w)) = (numbers(before), numbers(after));
+    let stale = (!wanted.quorums_overlap()).then(|| {
+        let Replication { n, r, w } = wanted;
+        format!(
+            "R + W = {} is not above N = {n}: even a strict read may miss an acknowledged write.",
+            r.get() + w.get()
+        )
+    });
+    let fewer = |what: &str, old: u8, new: u8| (new < old).then(|| format!("{what} falls from {old} to {new}."));
+    let capped = (usize::from(wanted.n.get()) > owners).then(|| {
+        format!("N = {} exceeds the number of owners: until more join, N={n} R={r} W={w} is in effect.", wanted.n)
+    });
+    let sentences = [
+        stale,
+        fewer("Redundancy: the number of replicas of each key", old_n, n),
+        fewer("Durability: the number of lost disks that an acknowledged write survives", old_w - 1, w - 1),
+        fewer("Availability: the number of a key's owners that may be down for a strict read", old_n - old_r, n - r),
+        fewer("Availability: the number of a key's owners that may be down for a strict write", old_n - old_w, n - w),
+        capped,
+    ];
+    sentences.into_iter().flatten().collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn each_weaker_guarantee_has_a_sentence() {
+        let cases: [(_, _, _, &[&str]); 7] = [
+            ((3, 2, 2), (5, 3, 3), 5, &[]),
+            ((3, 1, 1), (3, 1, 1), 5, &[]),
+            ((3, 2, 2), (3, 1, 3), 5, &["strict write falls from 1 to 0"]),
+            ((3, 2, 2), (3, 1, 2), 5, &["R + W = 3 is not above N = 3"]),
+            ((3, 2, 2), (3, 3, 1), 5, &["survives falls from 1 to 0", "strict read falls from 1 to 0"]),
+            ((5, 3, 3), (3, 2, 2), 5, &["from 5 to 3", "survives falls from 2 to 1", "strict read", "strict write"]),
+            ((3, 2, 2), (5, 3, 3), 3, &["strict read", "strict write", "N=3 R=3 W=3 is in effect"]),
+        ];
+        for (before, after, owners, expected) in cases {
+            let layout = |(n, r, w)| (Replication::new(n, r, w).expect("valid quorums"), owners);
+            let found = warnings(layout(before), layout(after));
+            let is_same =
+                found.len() == expected.len() && found.iter().zip(expected).all(|(is, part)| is.contains(part));
+            assert!(is_same, "{before:?} to {after:?}: {found:?}");
+        }
+    }
+}

@@ -1,0 +1,190 @@
+//! Changes of N, R and W on real nodes.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering::SeqCst};
+use std::thread::{self, JoinHandle};
+
+use serde_json::{Value, json};
+
+use super::under_load::wait_settled;
+use crate::support::http::{self, Response};
+use crate::support::{Cluster, Node, TIMEOUT, eventually, wait_until};
+
+const CLIENTS: usize = 3;
+const KEYS_PER_CLIENT: usize = 20;
+
+/// What strict reads of a key with a single writer may return.
+#[derive(Clone, Default)]
+struct Expected {
+    /// The last acknowledged value; `None` after a delete.
+    value: Option<u64>,
+    /// The values of failed writes, which may surface at any time.
+    in_doubt: BTreeSet<u64>,
+}
+
+/// A client that writes, deletes and verifies its own keys with strict quorums, through all nodes in turn.
+struct Client {
+    name: usize,
+    ports: Vec<u16>,
+    requests: u64,
+    keys: Vec<Expected>,
+}
+
+impl Client {
+    /// Sends a request for a key. A write's value is the number of the request.
+    fn send(&mut self, method: &str, key: usize) -> Option<Response> {
+        self.requests += 1;
+        let port = self.ports[usize::try_from(self.requests).expect("few") % self.ports.len()];
+        let path = format!("/api/v1/data/{}:{key:02}?sloppy=false&timeout_ms=1000", self.name);
+        let body = if method == "PUT" { json!({ "value": self.requests }).to_string() } else { String::new() };
+        let response = http::send(port, method, &path, &[("Content-Type", "application/json")], body.as_bytes()).ok();
+        response.filter(|response| response.status < 500)
+    }
+
+    fn verify(&mut self, key: usize) {
+        let response = eventually("a read succeeds", TIMEOUT, || self.send("GET", key));
+        let (body, Expected { value, in_doubt }) = (response.json(), &self.keys[key]);
+        let versions = body["siblings"].as_array().map_or_else(|| vec![&body], |siblings| siblings.iter().collect());
+        let found: BTreeSet<u64> = versions.into_iter().filter_map(|version| version["value"].as_u64()).collect();
+        assert!(
+            [200, 404].contains(&response.status) && found.difference(in_doubt).eq(value),
+            "expected {value:?}: {body}"
+        );
+    }
+
+    fn change(&mut self, key: usize, method: &str) {
+        let response = eventually("a write succeeds", TIMEOUT, || {
+            let response = self.send(method, key);
+            self.keys[key].in_doubt.extend(response.is_none().then_some(self.requests));
+            response
+        });
+        assert!(response.status == 200 || (method, response.status) == ("DELETE", 404), "{response:?}");
+        self.keys[key].value = (method == "PUT").then_some(self.requests);
+    }
+}
+
+#[derive(Default)]
+struct Progress {
+    rounds: AtomicUsize,
+    is_stopped: AtomicBool,
+}
+
+fn spawn_client(name: usize, nodes: &[Node], progress: Arc<Progress>) -> JoinHandle<()> {
+    let ports = nodes.iter().map(|node| node.port).collect();
+    let mut client = Client { name, ports, requests: 0, keys: vec![Expected::default(); KEYS_PER_CLIENT] };
+    thread::spawn(move || {
+        for round in (0..).take_while(|_| !progress.is_stopped.load(SeqCst)) {
+            let key = round % KEYS_PER_CLIENT;
+            client.verify(key);
+            client.change(key, if round % 3 == 0 { "DELETE" } else { "PUT" });
+            client.verify(key);
+            progress.rounds.fetch_add(1, SeqCst);
+        }
+        (0..KEYS_PER_CLIENT).for_each(|key| client.verify(key));
+    })
+}
+
+fn change(node: &Node, command: &str, numbers: [u8; 3]) -> Result<String, String> {
+    let [n, r, w] = numbers.map(|number| number.to_string());
+    let flags = ["layout", command, "--replication-factor", &n, "--read-quorum", &r, "--write-quorum", &w];
+    node.cli(&[&flags[..], if command == "apply" { &["--yes"] } else { &[] }].concat())
+}
+
+fn numbers(body: &Value) -> [u8; 3] {
+    ["n", "r", "w"].map(|name| serde_json::from_value(body["replication"][name].clone()).expect("a number"))
+}
+
+fn settle(cluster: &Cluster) {
+    wait_settled(&cluster.nodes.iter().collect::<Vec<_>>());
+}
+
+#[test]
+fn five_nodes_change_their_quorums_under_load_and_survive_a_kill_during_each_change() {
+    let (mut cluster, progress) = (Cluster::settled(5), Arc::new(Progress::default()));
+    let clients: Vec<_> = (0..CLIENTS).map(|name| spawn_client(name, &cluster.nodes, progress.clone())).collect();
+    let wait_for_load = || {
+        let wanted = progress.rounds.load(SeqCst) + CLIENTS * KEYS_PER_CLIENT;
+        wait_until("the clients make progress", || {
+            assert!(!clients.iter().any(JoinHandle::is_finished), "a client has failed");
+            progress.rounds.load(SeqCst) >= wanted
+        });
+    };
+    for (wanted, victim) in [[5, 3, 3], [3, 1, 3], [3, 2, 2]].into_iter().zip(1..) {
+        wait_for_load();
+        // With its disk stalled, the victim cannot finish its part before it is killed.
+        cluster.nodes[victim].set_disk_stuck(true);
+        let applied = change(&cluster.nodes[0], "apply", wanted);
+        let layout = cluster.nodes[0].get("/api/v1/layout").json();
+        cluster.nodes[victim].kill();
+        cluster.nodes[victim].set_disk_stuck(false);
+        assert!(
+            applied.is_ok() && layout["active_versions"].as_array().expect("a list").len() > 1,
+            "{applied:?}: {layout}"
+        );
+        cluster.restart(victim);
+        settle(&cluster);
+        for (node, path) in cluster.nodes.iter().flat_map(|node| ["layout", "status"].map(|path| (node, path))) {
+            assert_eq!(numbers(&node.get(&format!("/api/v1/{path}")).json()), wanted, "{path} of {}", node.id);
+        }
+    }
+    wait_for_load();
+    progress.is_stopped.store(true, SeqCst);
+    clients.into_iter().for_each(|client| client.join().expect("every read was correct"));
+}
+
+#[test]
+fn a_plan_shows_the_data_moved_and_what_becomes_weaker_and_a_rejected_change_changes_nothing() {
+    let mut cluster = Cluster::start(3, &["--replication-factor", "2", "--read-quorum", "1"]);
+    settle(&cluster);
+    let node = &cluster.nodes[0];
+    let version = node.get("/api/v1/layout").json()["version"].clone();
+    let plan = node.post("/api/v1/layout/plan", &json!({ "replication": { "n": 3 } })).json();
+    let taken = plan["nodes"].as_array().expect("a list").iter().filter_map(|node| node["takes"]["percent"].as_f64());
+    assert!((33.0..34.0).contains(&taken.sum::<f64>()), "a third of all replicas would be new: {plan}");
+    assert_eq!(numbers(&plan), [3, 1, 2]);
+    assert_eq!(
+        plan["warnings"],
+        json!(["R + W = 3 is not above N = 3: even a strict read may miss an acknowledged write."])
+    );
+    assert!(change(node, "plan", [1, 1, 1]).expect("a plan").contains("warning: Redundancy"));
+
+    for (replication, status, part) in [
+        (json!({ "n": 1 }), 400, "now N=2 R=1 W=2"),
+        (json!({ "n": 17 }), 400, "16"),
+        (json!({ "r": 0 }), 400, "quorums must be 1 to"),
+        (json!({ "n": 300 }), 400, "300"),
+        (json!({ "x": 1 }), 400, "unknown field"),
+        (json!({}), 400, "contains no change"),
+        (json!({ "n": 2 }), 409, "nothing to change"),
+    ] {
+        let response = node.post("/api/v1/layout/apply", &json!({ "base": version, "replication": replication }));
+        assert!(response.status == status && response.message().contains(part), "{replication}: {response:?}");
+    }
+    cluster.nodes[2].kill();
+    let blocked = change(&cluster.nodes[0], "apply", [3, 1, 3]).expect_err("a dead owner blocks it");
+    assert!(blocked.contains("could not complete without node-3"), "{blocked}");
+    assert_eq!(cluster.nodes[0].get("/api/v1/layout").json()["version"], version);
+}
+
+#[test]
+fn after_a_change_the_layout_overrides_the_flags() {
+    let mut cluster = Cluster::start(2, &["--replication-factor", "1"]);
+    settle(&cluster);
+    assert_eq!(cluster.nodes[0].write("k", &json!(1)).status, 200);
+    assert_eq!(cluster.nodes[0].read("k?r=3").status, 400);
+    change(&cluster.nodes[0], "apply", [3, 2, 2]).expect("it is applied");
+    settle(&cluster);
+    cluster.nodes[1].kill();
+    cluster.nodes[1].set_flags(&["--replication-factor", "4"]);
+    cluster.restart(1);
+    cluster.grow(&["--replication-factor", "5", "--write-quorum", "4"]);
+    settle(&cluster);
+    for (node, flag) in
+        cluster.nodes.iter().zip(["--replication-factor 1", "--replication-factor 4", "--write-quorum 4"])
+    {
+        node.wait_log(flag);
+        let read = node.read("k?r=3&pr=3").json();
+        assert_eq!((&read["value"], numbers(&node.get("/api/v1/status").json())), (&json!(1), [3, 2, 2]), "{read}");
+    }
+}
