@@ -474,7 +474,16 @@ test("the list pages through all keys, and works by keyboard and on a phone", as
   await button("Next").click();
   await shows("Page 2, the last: 30 keys", ".key-scan");
   const second = await names();
-  assert.deepEqual([...first, ...second].sort(), keys.sort());
+  assert.deepEqual([...first, ...second], keys.sort());
+  const bound = (label, key) => page.getByLabel(label).fill(key).then(() => page.getByLabel(label).press("Enter"));
+  await bound("From key", "user:228");
+  await bound("Before key", "user:24");
+  await shows(/^3 keys\./, ".key-scan");
+  assert.deepEqual(await names(), ["user:228", "user:229", "user:23"]);
+  await bound("From key", "user:72");
+  await shows("No keys are in this range.", ".key-scan");
+  await bound("Before key", "");
+  await shows(/^30 keys\./, ".key-scan");
   await shows(/JSON · TTL \d+ min\s*1 B/, ".key-rows a");
   await page.locator(".key-rows a").first().press("ArrowDown");
   await page.keyboard.press("Enter");
@@ -485,12 +494,14 @@ test("the list pages through all keys, and works by keyboard and on a phone", as
   await assertAccessible();
   assert.ok(await page.locator(".key-detail").evaluate((pane) => pane.scrollWidth <= pane.clientWidth));
   await page.setViewportSize(DESK);
+  await bound("From key", "");
 });
 
-test("a scan of a million keys is bounded, and ends when the prefix changes", async () => {
+test("without a key index, a scan of a million keys is bounded, and ends when the prefix changes", async () => {
   const requests = [];
   await page.route(/\/api\/v1\/keys\?prefix=rare/, async (route) => {
     const query = new URL(route.request().url()).searchParams;
+    if (query.has("order")) return route.fulfill({ status: 503, json: { error: { code: "not_ready", message: "no index yet", retryable: true } } });
     requests.push(query.get("prefix"));
     // Each response scans 10,000 keys, a hundredth of the ring.
     const after = (BigInt(`0x${query.get("after") ?? 0}`) + 2n ** 64n / 100n + 1n).toString(16).padStart(16, "0");

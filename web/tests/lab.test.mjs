@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { readFile } from "node:fs/promises";
 import { test } from "node:test";
-import { cluster, pages, ready, shared } from "./pages.mjs";
+import { cluster, pages, ready, shared, speedUp } from "./pages.mjs";
 
 const onPage = pages({ pace: "1/10" });
 /** Most messages that arrive before the first question of a write does: gossip goes on beside it. */
@@ -81,6 +81,25 @@ test("whatever a cluster is set to can be changed while it runs", () =>
     assert.equal(await page.getByLabel("Placement").inputValue(), "partitions");
     assert.equal(await page.getByLabel("Conflicts").inputValue(), "newest");
     assert.ok(await page.getByLabel("Strict quorum: owners only", { exact: true }).isChecked());
+  }));
+
+test("N, R and W change on the running cluster, and the replicas follow", () =>
+  onPage(DESK, async (page) => {
+    async function reconfigure(...numbers) {
+      await page.locator(".cluster-menu summary").click();
+      for (const [index, number] of numbers.entries()) await page.locator(".replication-form select").nth(index).selectOption(number);
+      await page.getByRole("button", { name: "Apply to the running cluster" }).click();
+    }
+    await type(page, "put cart milk");
+    await ended(page, "put cart milk");
+    await page.locator("#command-line").blur();
+    await speedUp(page, "1×");
+    await reconfigure("5", "3", "3");
+    await page.locator(".quorums", { hasText: "replicas N 5read R 3write W 3" }).waitFor({ state: "attached" });
+    await page.getByText("N has changed from 3 to 5: 2 replicas added.").waitFor({ state: "attached" });
+    await type(page, "crash E");
+    await reconfigure("5", "1", "5");
+    await page.locator(".remark", { hasText: "could not complete without E" }).waitFor();
   }));
 
 test("clients work and things break by themselves, until they are stopped", () =>

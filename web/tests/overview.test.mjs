@@ -239,6 +239,22 @@ test("a layout change is previewed, and then applied", async () => {
   await shows(".layout-editor", new RegExp(`^Layout version ${version} `));
 });
 
+test("a change of the quorums is previewed with what it weakens, and then applied", async () => {
+  for (const [r, w, preview] of [["1", "3", /N=3 R=1 W=3.*down for a strict write falls from 1 to 0/], ["2", "2", /N=3 R=2 W=2/]]) {
+    await shows(".layout-editor", /No rebalancing/);
+    await page.getByLabel("Read quorum R").fill("4");
+    await shows(".layout-editor", /quorums must be 1 to the replication factor/);
+    await page.getByLabel("Read quorum R").fill(r);
+    await page.getByLabel("Write quorum W").fill(w);
+    await button("Preview").click();
+    await shows(".layout-plan", preview);
+    await button("Apply").click();
+    await prints("layout show", new RegExp(`replication: n=3 r=${r} w=${w}`));
+    const { version } = await ask(first, "/api/v1/layout");
+    await shows(".layout-editor", new RegExp(`^Layout version ${version} `));
+  }
+});
+
 test("a layout change that timed out is not called failed", async () => {
   await page.route("**/layout/apply", (route) => route.fulfill({ status: 504, body: "Gateway Timeout" }), { times: 1 });
   await until("the rebalancing ends", async () => /No rebalancing/.test(await text(".layout-editor")));

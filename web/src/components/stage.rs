@@ -41,7 +41,7 @@ pub fn StageBeside(props: &StageProps) -> Html {
 /// Renders N, R and W, preceded by the branch name if two branches are shown. In a simulated run, clicking them opens
 /// the settings form.
 pub fn quorums(model: &Model, is_one_of_two: bool, dispatch: &Dispatch) -> Html {
-    let replication = model.setting.replication;
+    let replication = model.replication();
     let (r, w) = model.asking.quorums(replication);
     let branch = model.record.branches.iter().find(|branch| branch.id == model.record.branch);
     let figure = |word: &'static str, letter: &'static str, count: u8| {
@@ -55,7 +55,7 @@ pub fn quorums(model: &Model, is_one_of_two: bool, dispatch: &Dispatch) -> Html 
             if model.is_real || model.is_beside {
                 <p>{for figures}</p>
             } else {
-                <button {onclick} title="Change replicas and quorums (n)">{for figures}</button>
+                <button {onclick} title="Start or replay a run with other settings (n)">{for figures}</button>
             }
         </div>
     }

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use quorate_core::config::Replication;
 use quorate_core::time::Time;
 use serde::{Deserialize, Serialize};
 
@@ -20,4 +21,7 @@ pub struct Pacing {
     pub skipped: Option<Duration>,
     /// The simulated time per second and the time not to pass, if these override the playback speed.
     pub(crate) rate: Option<(Duration, Time)>,
+    /// N, R and W in effect, here and in the branch beside. Frames have no field for them.
+    pub(crate) replication: Option<Replication>,
+    pub(crate) replication_beside: Option<Replication>,
 }

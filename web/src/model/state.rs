@@ -6,6 +6,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use quorate_client::api::NodeState;
 use quorate_core::causality::Dot;
+use quorate_core::config::Replication;
 use quorate_core::event::Event;
 use quorate_core::id::{Key, NodeId};
 use quorate_core::sim::player::{Beside, Frame, Playback, Record, Update};
@@ -232,6 +233,11 @@ impl Model {
         events.for_each(|event| self.story.add_event(event));
     }
 
+    /// Returns N, R and W in effect, which a layout change may have replaced since the start.
+    pub(crate) fn replication(&self) -> Replication {
+        self.pacing.replication.filter(|_| !self.is_real).unwrap_or(self.setting.replication)
+    }
+
     /// Returns the clients to draw.
     #[must_use]
     pub const fn clients(&self) -> &'static [&'static str] {
@@ -319,7 +325,10 @@ impl Model {
         let branches = self.record.branches.clone();
         let branch = branches.iter().find(|branch| branch.id == beside.branch)?;
         Some(Self {
-            setting: Setting { replication: branch.replication, ..self.setting.clone() },
+            setting: Setting {
+                replication: self.pacing.replication_beside.unwrap_or(branch.replication),
+                ..self.setting.clone()
+            },
             record: Record { branch: beside.branch, branches, ..Record::default() },
             operations: beside.view.operations.iter().map(|seen| (seen.id, seen.clone())).collect(),
             findings: beside.findings.clone(),
@@ -408,7 +417,7 @@ impl Model {
     pub fn request(&self, client: String, node: NodeId, operation: ClientOperation, ttl_s: Option<u64>) -> Action {
         // A lesson has no controls for these options, so the choices made in the sandbox do not apply.
         let chosen = if self.focus.tools.is_some() { ConsistencyOptions::default() } else { self.asking };
-        let consistency = chosen.within(self.setting.replication);
+        let consistency = chosen.within(self.replication());
         ConsistencyOptions { ttl_s, ..consistency }.request(client, node, operation)
     }
 

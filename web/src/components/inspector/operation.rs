@@ -62,7 +62,7 @@ fn via(operation: &OperationView) -> Option<String> {
 }
 
 fn headline(model: &Model, operation: &OperationView) -> Html {
-    let replication = model.setting.replication;
+    let replication = model.replication();
     let (letter, wanted) = match operation.operation {
         OperationKind::Get => ("R", replication.r),
         OperationKind::Put | OperationKind::Delete => ("W", replication.w),

@@ -7,6 +7,7 @@ use web_sys::HtmlInputElement;
 use yew::prelude::*;
 
 use super::browser::list::List;
+use super::browser::range::{self, Range};
 use super::browser::search::Search;
 use super::detail::Detail;
 use super::editor::dialog::Dialog;
@@ -36,6 +37,7 @@ pub fn KeysPage(Props { session, route }: &Props) -> Html {
     let rerender = use_force_update();
     let on_unsaved = use_callback((), move |(), ()| rerender.force_update());
     let (is_naming, creation) = (use_state(|| false), use_state_eq(|| None::<(Name, u32)>));
+    let (range, is_eventual) = (use_state_eq(Range::default), route.keyspace == Keyspace::Eventual);
     let rights = &session.rights;
     // A prefix-limited token cannot list all keys.
     let prefix = rights.prefixes.first().filter(|_| route.prefix.is_empty()).unwrap_or(&route.prefix);
@@ -71,10 +73,12 @@ pub fn KeysPage(Props { session, route }: &Props) -> Html {
                     </button>
                 </div>
                 <Search route={route.clone()} listed={prefix.clone()} />
+                if is_eventual { {range::fields(&range)} }
                 {shortcuts(session, &listed)}
                 <div class="key-results">
                     if rights.allows(prefix) {
-                        <List key={format!("{}/{prefix}", route.keyspace.name())} session={session.clone()}
+                        <List key={format!("{}/{prefix}/{:?}", route.keyspace.name(), *range)} session={session.clone()}
+                            range={if is_eventual { (*range).clone() } else { Range::default() }}
                             route={listed.clone()} latest={(*latest).clone()} />
                     } else {
                         <p class="key-note">{"Your token cannot list this prefix."}</p>

@@ -1,6 +1,8 @@
-//! The layout panel: edits weights and zones, removes nodes, previews and applies the change, and follows rebalancing.
+//! The layout panel: edits weights, zones and the replication, removes nodes, previews and applies the change, and
+//! follows rebalancing.
 
-use quorate_client::api::{LayoutChangeRequest, LayoutOwner, LayoutResponse, LayoutVersionResponse, PlanResponse};
+use quorate_client::api::{LayoutChanges, LayoutOwner, LayoutResponse, LayoutVersionResponse, PlanDetails};
+use quorate_core::limits::REPLICATION_MAX;
 use yew::prelude::*;
 
 use super::action::{CHANGE_TIMEOUT_MS, ConfirmButton, ConfirmedAction, failure};
@@ -30,10 +32,12 @@ pub(super) enum Msg {
     SetWeight(String, String),
     SetZone(String, String),
     ToggleRemoval(String),
+    /// Sets N, R or W, by index.
+    SetReplication(usize, String),
     Discard,
     Preview,
     /// The plan for the edits that were current when it was requested.
-    Planned(Edits, Result<PlanResponse, Error>),
+    Planned(Box<Edits>, Result<PlanDetails, Error>),
     Apply,
     Applied(Result<LayoutVersionResponse, Error>),
 }
@@ -41,7 +45,7 @@ pub(super) enum Msg {
 #[derive(Default)]
 pub(super) struct LayoutPanel {
     edits: Edits,
-    plan: Option<PlanResponse>,
+    plan: Option<PlanDetails>,
     is_applying: bool,
     /// The result of the last request: the version that it applied, or the error.
     outcome: Option<Result<u64, String>>,
@@ -49,6 +53,12 @@ pub(super) struct LayoutPanel {
 
 fn layout(context: &Context<LayoutPanel>) -> Option<&LayoutResponse> {
     context.props().report.value.as_ref()?.layout.as_ref()
+}
+
+/// Returns N, R and W.
+fn replication(context: &Context<LayoutPanel>) -> Option<[u8; 3]> {
+    let numbers = context.props().report.value.as_ref()?.replication.as_ref()?;
+    Some([numbers.n, numbers.r, numbers.w])
 }
 
 impl Component for LayoutPanel {
@@ -75,13 +85,14 @@ impl Component for LayoutPanel {
                     self.edits.removed.insert(node);
                 }
             }
+            Msg::SetReplication(index, typed) => self.edits.replication[index] = Some(typed),
             Msg::Discard => self.edits = Edits::default(),
             Msg::Preview => {
                 let Some(changes) = self.changes(context) else { return false };
-                let (edits, request) = (before.clone(), Request::post("/api/v1/layout/plan").json(&changes));
+                let (edits, request) = (Box::new(before.clone()), Request::post("/api/v1/layout/plan").json(&changes));
                 context.link().send_future(async move { Msg::Planned(edits, session.call(request).await) });
             }
-            Msg::Planned(edits, _) if edits != self.edits => return false,
+            Msg::Planned(edits, _) if *edits != self.edits => return false,
             Msg::Planned(_, Ok(plan)) => (self.plan, self.outcome) = (Some(plan), None),
             Msg::Planned(_, Err(error)) => (self.plan, self.outcome) = (None, Some(Err(format!("No plan: {error}")))),
             Msg::Apply => {
@@ -131,6 +142,7 @@ impl Component for LayoutPanel {
                     <p>{"This node is not an owner in the newest layout."}</p>
                 } else {
                     {grid("Owners", headings, owners.into_iter().map(|owner| self.row(context, owner, layout.progress.slices)))}
+                    if node.is_none() { {for replication(context).map(|numbers| self.replication_fields(context, numbers))} }
                     {self.controls(context, layout)}
                 }
                 <div role="status">
@@ -144,13 +156,13 @@ impl Component for LayoutPanel {
 }
 
 impl LayoutPanel {
-    fn changes(&self, context: &Context<Self>) -> Option<LayoutChangeRequest> {
-        self.edits.request(layout(context)?).ok().flatten()
+    fn changes(&self, context: &Context<Self>) -> Option<LayoutChanges> {
+        self.edits.request(layout(context)?, replication(context)).ok().flatten()
     }
 
     /// Returns the plan, unless the layout has changed since it was made.
-    fn current_plan(&self, context: &Context<Self>) -> Option<&PlanResponse> {
-        self.plan.as_ref().filter(|plan| layout(context).is_some_and(|layout| layout.version == plan.base))
+    fn current_plan(&self, context: &Context<Self>) -> Option<&PlanDetails> {
+        self.plan.as_ref().filter(|details| layout(context).is_some_and(|layout| layout.version == details.plan.base))
     }
 
     fn row(&self, context: &Context<Self>, owner: &LayoutOwner, slices: u32) -> Html {
@@ -183,8 +195,23 @@ impl LayoutPanel {
         }
     }
 
+    fn replication_fields(&self, context: &Context<Self>, numbers: [u8; 3]) -> Html {
+        let field = |(index, label): (usize, &'static str)| {
+            let value = self.edits.replication[index].clone().unwrap_or_else(|| numbers[index].to_string());
+            let oninput =
+                context.link().callback(move |event: InputEvent| Msg::SetReplication(index, value_of(&event)));
+            html! {
+                <label>{label}
+                    <input type="number" min="1" max={REPLICATION_MAX.to_string()} {value} {oninput} disabled={self.is_applying} />
+                </label>
+            }
+        };
+        let labels = ["Replicas N", "Read quorum R", "Write quorum W"];
+        html! { <div class="replication-fields">{for labels.into_iter().enumerate().map(field)}</div> }
+    }
+
     fn controls(&self, context: &Context<Self>, layout: &LayoutResponse) -> Html {
-        let (request, plan) = (self.edits.request(layout), self.current_plan(context));
+        let (request, plan) = (self.edits.request(layout, replication(context)), self.current_plan(context));
         let send = |message: fn() -> Msg| context.link().callback(move |_: MouseEvent| message());
         let removed = request.iter().flatten().map(|request| request.remove.as_slice()).find(|nodes| !nodes.is_empty());
         let disabled = self.is_applying || !context.props().session.rights.can_admin();

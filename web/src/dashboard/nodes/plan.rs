@@ -1,6 +1,6 @@
 //! The preview of a layout change: each node's share before and after, and the data that would move.
 
-use quorate_client::api::{PlanNode, PlanResponse, PlanTransfer};
+use quorate_client::api::{PlanDetails, PlanNode, PlanTransfer};
 use yew::prelude::*;
 
 use super::columns::natural;
@@ -9,7 +9,7 @@ use crate::dashboard::health::wording::{agree, names, percent};
 use crate::text::format;
 
 /// Renders a plan. `replicas` is the number that each key has now.
-pub(super) fn view(plan: &PlanResponse, replicas: Option<usize>) -> Html {
+pub(super) fn view(PlanDetails { plan, replication, warnings, .. }: &PlanDetails, replicas: Option<usize>) -> Html {
     let changes = |node: &&PlanNode| {
         node.takes.ranges + node.gives.ranges > 0 || (node.share_after_percent - node.share_before_percent).abs() > 0.05
     };
@@ -27,12 +27,17 @@ pub(super) fn view(plan: &PlanResponse, replicas: Option<usize>) -> Html {
                 {format!("Plan for layout version {}", plan.version)}
                 <span class="muted">{" · nothing has moved yet"}</span>
             </h3>
-            if moving.is_empty() {
+            if let Some(to) = replication {
+                <p>{format!("The replication would become N={} R={} W={}.", to.n, to.r, to.w)}</p>
+            }
+            if moving.is_empty() && replication.is_some() {
+                <p>{"No range would change its owners. They would compare their replicas, and copy what they lack."}</p>
+            } else if moving.is_empty() {
                 <p>{"No data would move."}</p>
             } else {
                 {grid("Planned changes", headings, moving.into_iter().map(row))}
             }
-            if let Some(replicas) = replicas.filter(|replicas| owners < *replicas) {
+            if let Some(replicas) = replicas.filter(|replicas| owners < *replicas && replication.is_none()) {
                 <p class="callout warning">
                     {format!(
                         "Each key would have {} instead of {replicas}, until another node joins.",
@@ -40,6 +45,7 @@ pub(super) fn view(plan: &PlanResponse, replicas: Option<usize>) -> Html {
                     )}
                 </p>
             }
+            for warning in warnings { <p class="callout warning">{warning}</p> }
             if !waits_for.is_empty() {
                 <p class="callout warning">
                     {format!(

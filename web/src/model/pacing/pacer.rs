@@ -4,6 +4,7 @@
 use std::time::Duration;
 
 use quorate_core::event::{Event, MessageKind};
+use quorate_core::sim::World;
 use quorate_core::sim::lesson::Traffic;
 use quorate_core::sim::player::{Command, Player, Speed, Update};
 use quorate_core::sim::{Action, Setting, Step};
@@ -129,7 +130,13 @@ impl Pacer {
         let is_resting = self.pacing.is_resting && (self.exercise.is_none() || self.is_still());
         Some(Response {
             update,
-            pacing: Pacing { can_undo: self.history.can_undo(&self.player), is_resting, ..self.pacing.clone() },
+            pacing: Pacing {
+                can_undo: self.history.can_undo(&self.player),
+                is_resting,
+                replication: Some(self.player.world().replication()),
+                replication_beside: self.player.world_beside().map(World::replication),
+                ..self.pacing.clone()
+            },
         })
     }
 

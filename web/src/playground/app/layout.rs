@@ -98,7 +98,7 @@ impl App {
                 <div class="lesson-status">{self.narration(Some(course))}{lesson::feedback(course)}</div>
                 {lesson::tools(course, &model, dispatch)}
             }
-            if is_sandbox { {cluster::menu(&model, dispatch)} }
+            if is_sandbox { {cluster::menu(&model, panel)} }
             if is_sandbox && !model.is_real && model.operations.is_empty() { {cluster::samples(&model, dispatch)} }
             {pane_buttons::toggles(&self.panes, is_offered, &dispatch.reform(Msg::Shortcut))}
         </>}

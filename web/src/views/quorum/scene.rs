@@ -88,7 +88,7 @@ impl<'a> Scene<'a> {
 
     /// Returns N, R and W: those of the last operations, or else the cluster's defaults.
     pub(super) fn quorums(&self, model: &Model) -> (usize, usize, usize) {
-        let (n, defaults) = (self.holdings.replicas.len(), model.setting.replication);
+        let (n, defaults) = (self.holdings.replicas.len(), model.replication());
         let needed = |set: Option<&QuorumSet<'_>>, default: u8| {
             set.map_or_else(|| usize::from(default).min(n), |set| set.needed)
         };

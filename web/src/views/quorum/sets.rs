@@ -41,7 +41,7 @@ impl<'a> QuorumSet<'a> {
         let mut members: Vec<_> = votes.iter().map(|vote| &vote.node).collect();
         members.sort();
         members.dedup();
-        let replication = model.setting.replication;
+        let replication = model.replication();
         let default = if is_write(operation) { replication.w } else { replication.r };
         // A real cluster does not report the quorum that a client asked for.
         let counted = decisive.filter(|_| model.is_real).map(|at| operation.votes[at].count);

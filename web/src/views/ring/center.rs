@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use quorate_core::id::NodeId;
+use quorate_core::view::RingView;
 
 use super::layers::{KEYS, NODES, TOKENS, WALK};
 use super::layout::Layout;
@@ -27,6 +28,9 @@ fn headline(model: &Model, change: Option<&Change<'_>>) -> Option<(String, Vec<S
     let (ring, keys) = (&model.view.ring, model.distribution.keys.len());
     // A key's walk and faulty links need the space more.
     let is_free = model.watched_key().is_none() && model.view.links.is_empty();
+    if let Some(change) = change.filter(|change| change.before.n != ring.n && is_free) {
+        return Some((format!("N {} → {}", change.before.n, ring.n), vec![replica_change(model, change)]));
+    }
     if let Some(change) = change.filter(|_| keys > 0 && is_free) {
         let what = if ring.n > 1 { "first replicas moved" } else { "keys moved" };
         let details = [Some(what.to_owned()), direction(change)];
@@ -46,6 +50,19 @@ fn headline(model: &Model, change: Option<&Change<'_>>) -> Option<(String, Vec<S
     }
     let details = vec!["at their hashes,".into(), "0 to 4.3 billion".into()];
     model.focus.shows(&KEYS).then(|| (format::count(keys, "key"), details))
+}
+
+/// Describes the replicas that a change of N adds or drops.
+pub(super) fn replica_change(model: &Model, change: &Change<'_>) -> String {
+    let replicas = |ring: &RingView| usize::from(ring.n).min(ring.owners.len()) * model.distribution.keys.len();
+    let (before, after) = (replicas(change.before), replicas(&model.view.ring));
+    let verb = match (model.view.handover.is_some(), after >= before) {
+        (true, true) => "to copy",
+        (true, false) => "to drop",
+        (false, true) => "added",
+        (false, false) => "dropped",
+    };
+    format!("{} {verb}", format::count(after.abs_diff(before), "replica"))
 }
 
 /// Names the node that all keys moved from or to, if there is one.

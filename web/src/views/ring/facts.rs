@@ -1,5 +1,6 @@
 //! The content of the ring in words: the facts that demos quote, and the text alternative.
 
+use super::center::replica_change;
 use super::layers::MODULO;
 use super::layout::LABELLED_NODES_MAX;
 use super::ownership::{Change, Shares, modulo_owner, percent};
@@ -67,6 +68,14 @@ pub(super) fn words(model: &Model) -> Vec<String> {
         model.watched_key().map(|key| format!("The replicas of {} are on {}.", key.key, format::list(&key.primaries))),
     );
     words.extend(change.filter(|_| !keys.is_empty()).map(|change| {
+        if change.before.n != ring.n {
+            return format!(
+                "N has changed from {} to {}: {}.",
+                change.before.n,
+                ring.n,
+                replica_change(model, &change)
+            );
+        }
         let (moved, modulo) = (format::count(change.moved, "key"), change.moved_by_modulo);
         format!("The last layout change gave {moved} a new first replica. With hash mod N it would be {modulo}.")
     }));

@@ -1,4 +1,6 @@
-//! The list of the keys with a prefix, one page at a time. A new prefix replaces it, which cancels its scan.
+//! The list of the keys with a prefix, one page at a time. A new prefix or range replaces it, which cancels its scan.
+//!
+//! Eventual keys are sorted. Ring order is the fallback: it needs no key index, and can skip unavailable keys.
 
 use std::rc::Rc;
 
@@ -6,6 +8,7 @@ use gloo::timers::callback::Interval;
 use yew::prelude::*;
 
 use super::listing::{self, Batch, Listing, PAGE_KEYS};
+use super::range::Range;
 use super::rows;
 use crate::dashboard::http::Error;
 use crate::dashboard::keys::model::clock::{now_ms, time_text};
@@ -29,6 +32,8 @@ pub(crate) struct Props {
     pub(crate) session: Session,
     /// The keyspace, the prefix and the open key.
     pub(crate) route: KeysRoute,
+    /// The range of the listed keys.
+    pub(crate) range: Range,
     /// The latest read of an open key, which is newer than its row.
     pub(crate) latest: Option<(Name, Rc<Snapshot>)>,
 }
@@ -60,6 +65,7 @@ pub(crate) struct List {
     scan: Option<Task>,
     requests_left: u32,
     error: Option<Error>,
+    is_ring_order: bool,
     skips_unavailable: bool,
     has_skipped: bool,
     listed_at_ms: f64,
@@ -78,7 +84,7 @@ impl Component for List {
     }
 
     fn changed(&mut self, context: &Context<Self>, old: &Props) -> bool {
-        let Props { session, route, latest } = context.props();
+        let Props { session, route, range, latest } = context.props();
         if session.rights != old.session.rights {
             self.load_page(context);
         } else if *session != old.session && (self.scan.is_some() || self.error.is_some()) {
@@ -88,7 +94,8 @@ impl Component for List {
             && name.keyspace == route.keyspace
         {
             let is_only_page = self.listing.is_finished && self.page_starts.is_empty();
-            self.listing.update(&name.key, snapshot, is_only_page && name.key.starts_with(&route.prefix));
+            let is_listed = name.key.starts_with(&route.prefix) && range.contains(&name.key);
+            self.listing.update(&name.key, snapshot, is_only_page && is_listed);
         }
         true
     }
@@ -129,7 +136,6 @@ impl Component for List {
         };
         let Listing { cursor, is_finished, .. } = &self.listing;
         let (is_idle, has_next) = (self.scan.is_none(), self.listing.is_full() && cursor.is_some());
-        let is_eventual = route.keyspace == Keyspace::Eventual;
         html! {<>
             {rows::view(&self.listing.rows, route)}
             <div class="key-scan" aria-busy={(!is_idle).to_string()}>
@@ -140,11 +146,11 @@ impl Component for List {
                         {"The list is incomplete: ranges of the ring without a read quorum were skipped."}
                     </p>
                 }
-                if is_eventual && !is_finished {
+                if self.is_ring_order && !is_finished {
                     <progress max="100" value={self.listing.percent().to_string()}
                         aria-label="Share of the ring scanned" />
                 }
-                <p role="status">{self.status(route)}</p>
+                <p role="status">{self.status(context.props())}</p>
                 <div class="key-buttons">
                     if has_next || !self.page_starts.is_empty() {
                         {button("Previous", || Msg::Previous, !self.page_starts.is_empty())}
@@ -168,6 +174,7 @@ impl List {
     fn load_page(&mut self, context: &Context<Self>) {
         self.listing = Listing { cursor: self.page_starts.last().cloned(), ..Listing::default() };
         self.has_skipped &= !self.page_starts.is_empty();
+        self.is_ring_order &= !self.page_starts.is_empty();
         self.listed_at_ms = now_ms();
         self.resume(context);
     }
@@ -181,9 +188,12 @@ impl List {
         let (session, route, link) =
             (context.props().session.clone(), context.props().route.clone(), context.link().clone());
         let (cursor, limit) = (self.listing.cursor.clone(), PAGE_KEYS.saturating_sub(self.listing.rows.len()).max(1));
+        let range = (!self.is_ring_order).then(|| context.props().range.clone());
         self.requests_left -= 1;
         self.scan = Some(Task::spawn(async move {
-            let batch = listing::fetch(&session, route.keyspace, &route.prefix, cursor.as_deref(), limit).await;
+            let batch =
+                listing::fetch(&session, route.keyspace, (&route.prefix, range.as_ref()), cursor.as_deref(), limit)
+                    .await;
             link.send_message(Msg::Listed(batch));
         }));
     }
@@ -192,6 +202,9 @@ impl List {
         self.scan = None;
         match result {
             Ok(batch) => self.listing.extend(batch),
+            Err(error) if self.may_fall_back(context.props(), &error) => {
+                (self.is_ring_order, self.requests_left) = (true, SCAN_REQUESTS_MAX);
+            }
             Err(error) => {
                 let Some(cursor) = skip_cursor(&error).filter(|_| self.skips_unavailable) else {
                     self.error = Some(error);
@@ -207,14 +220,23 @@ impl List {
         }
     }
 
-    fn status(&self, route: &KeysRoute) -> String {
+    /// Returns true if a sorted listing could not start, and one in ring order might.
+    fn may_fall_back(&self, Props { route, range, .. }: &Props, error: &Error) -> bool {
+        let is_start = !self.is_ring_order && self.listing.cursor.is_none();
+        // An older release rejects the order.
+        let is_unsortable = error.status() == Some(400)
+            || matches!(error.code(), Some("upgrade_unfinished" | "not_ready" | "quorum_not_met"));
+        route.keyspace == Keyspace::Eventual && range.is_open() && is_start && is_unsortable
+    }
+
+    fn status(&self, Props { route, range, .. }: &Props) -> String {
         let (count, page) = (self.listing.rows.len(), self.page_starts.len() + 1);
         let (keys, percent) = (format::count(count, "key"), self.listing.percent());
-        let is_eventual = route.keyspace == Keyspace::Eventual;
-        let scanned = if is_eventual { format!(", {percent} % of the ring scanned") } else { String::new() };
-        let order = if is_eventual { " Pages are in hash order." } else { "" };
+        let scanned = if self.is_ring_order { format!(", {percent} % of the ring scanned") } else { String::new() };
+        let order = if self.is_ring_order { " Pages are in hash order, because sorting is unavailable." } else { "" };
         match (self.listing.is_finished, page) {
             (true, 1) if self.has_skipped => format!("{keys} in the available ranges."),
+            (true, 1) if count == 0 && !range.is_open() => "No keys are in this range.".into(),
             (true, 1) if count == 0 && route.prefix.is_empty() => format!("No {} keys.", route.keyspace.name()),
             (true, 1) if count == 0 => format!("No {} keys have this prefix.", route.keyspace.name()),
             (true, 1) => format!("{keys}."),

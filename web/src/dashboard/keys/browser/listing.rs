@@ -6,6 +6,7 @@ use quorate_client::api::{
 use quorate_core::listing::parse_cursor;
 use serde_json::json;
 
+use super::range::Range;
 use crate::dashboard::http::{Error, Request};
 use crate::dashboard::keys::model::clock::now_ms;
 use crate::dashboard::keys::model::snapshot::Snapshot;
@@ -91,11 +92,11 @@ impl Listing {
 }
 
 /// Requests up to `limit` keys after a cursor. A node of an older release rejects the request for summaries, and is
-/// asked for names instead.
+/// asked for names instead. Eventual keys are listed in ring order, unless there is a `range`.
 pub(crate) async fn fetch(
     session: &Session,
     keyspace: Keyspace,
-    prefix: &str,
+    (prefix, range): (&str, Option<&Range>),
     cursor: Option<&str>,
     limit: usize,
 ) -> Result<Batch, Error> {
@@ -107,9 +108,9 @@ pub(crate) async fn fetch(
         |summary: KeySummary| Row { key: summary.key.clone(), summary: Some(summary), merged: None, at_ms: now_ms() };
     let named = |key: String| Row { key, summary: None, merged: None, at_ms: now_ms() };
     if keyspace == Keyspace::Eventual {
-        let path = format!("/api/v1/keys?{}", query("after", limit));
+        let path = format!("/api/v1/keys?{}{}", query("after", limit), range.map(Range::query).unwrap_or_default());
         return match session.get::<ListResponse<KeySummary>>(&format!("{path}&summary=true")).await {
-            Err(error) if error.status() == Some(400) => {
+            Err(error) if error.status() == Some(400) && range.is_none() => {
                 let page: ListResponse<String> = session.get(&path).await?;
                 Ok((page.keys.into_iter().map(named).collect(), page.after))
             }

@@ -2,5 +2,6 @@
 
 pub(super) mod list;
 pub(super) mod listing;
+pub(super) mod range;
 pub(super) mod rows;
 pub(super) mod search;

@@ -4,6 +4,7 @@ use quorate_core::time::Time;
 use quorate_core::view::NodeView;
 use yew::prelude::*;
 
+use super::replication::ReplicationForm;
 use crate::components::menu;
 use crate::components::shortcuts::Shortcut;
 use crate::components::stage::quorums;
@@ -12,6 +13,7 @@ use crate::model::fault_tools::Tool;
 use crate::model::faults::{self, Fault, HostFault};
 use crate::playground::command;
 use crate::playground::msg::{Dispatch, Msg, shortcut_item};
+use crate::playground::panels::props::PanelProps;
 use crate::text::format;
 use crate::views::common::msg::ViewMsg;
 
@@ -22,8 +24,8 @@ const SAMPLES: [&str; 8] =
     ["user ada", "theme dark", "session 7f3a", "score 42", "city Oslo", "order 1001", "stock 12", "cart milk"];
 
 /// Renders the sandbox's “Cluster” menu, with the active faults.
-pub(crate) fn menu(model: &Model, dispatch: &Dispatch) -> Html {
-    let faults = faults::active(&model.view);
+pub(crate) fn menu(model: &Model, panel: &PanelProps) -> Html {
+    let (faults, dispatch) = (faults::active(&model.view), &panel.tell);
     let label = html! {<>
         {"Cluster"}
         if !faults.is_empty() { <b class="fault-count" title="Active faults">{faults.len()}</b> }
@@ -37,6 +39,7 @@ pub(crate) fn menu(model: &Model, dispatch: &Dispatch) -> Html {
         }
         {item("New run", Shortcut::NewRun)}
         {quorums(model, false, &dispatch.reform(Msg::View))}
+        if !model.is_real { <ReplicationForm ..panel.clone() /> }
     </>};
     menu::menu("cluster-menu", label, content)
 }

@@ -2,6 +2,7 @@
 
 pub(crate) mod cluster;
 pub mod console;
+mod replication;
 pub mod request_options;
 pub mod sliders;
 pub mod workload;

@@ -16,7 +16,7 @@ use crate::text::format;
 #[component]
 pub fn ConsistencyPanel(props: &PanelProps) -> Html {
     let model = props.snapshot.model.borrow();
-    let (replication, consistency) = (model.setting.replication, model.asking);
+    let (replication, consistency) = (model.replication(), model.asking);
     let set = props.tell.reform(Msg::Asking);
     let quorum = |label: &'static str,
                   usual: u8,
