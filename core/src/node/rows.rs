@@ -47,7 +47,8 @@ pub enum StartError {
     },
     /// The store's cluster has another configuration.
     #[error(
-        "the cluster in the data directory has {stored}; this node was started with {given}: start it with the cluster's own"
+        "the cluster in the data directory has {stored}; this node was started with {given}: start it with the cluster's own. \
+         If the layout has changed them while this node was down, start it once with the former ones"
     )]
     OtherConfig {
         /// The configuration that the cluster agreed on.

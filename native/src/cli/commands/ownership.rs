@@ -334,7 +334,8 @@ fn layout_text(LayoutDetails { layout, replication, .. }: &LayoutDetails, client
     let cluster_version = layout.level.map(|cluster_version| cluster_version.to_string()).unwrap_or_default();
     shown +=
         &format!("layout {} (epoch {}, hash {}), level {cluster_version}\n", layout.version, layout.epoch, layout.hash);
-    shown.extend(replication.map(|replication| format!("replication: {}\n", replication_text(replication))));
+    let older = if layout.active_versions.len() > 1 { "; the quorums of older active versions apply too" } else { "" };
+    shown.extend(replication.map(|replication| format!("replication: {}{older}\n", replication_text(replication))));
     let strategies: Vec<_> = layout.strategies.iter().map(|(prefix, name)| format!("{prefix}={name}")).collect();
     shown += &format!("strategies: {}\n", listed(&strategies).as_deref().unwrap_or("=siblings"));
     let active: Vec<String> = layout.active_versions.iter().map(u64::to_string).collect();

@@ -21,10 +21,13 @@ pub(super) fn not_applied(node: &Node<Store>, given: &Options) -> [Option<String
     let Some(role) = layout.role(id) else { return Default::default() };
     let strategies = given.strategy.clone().and_then(|entries| Strategies::new(entries).ok());
     let Replication { n, r, w } = node.rings().replication();
+    // The command names all three, because a lower N may need lower quorums.
+    let wanted_n = given.replication_factor.unwrap_or_else(|| n.get());
+    let [wanted_r, wanted_w] = [(given.read_quorum, r), (given.write_quorum, w)]
+        .map(|(given, actual)| given.unwrap_or_else(|| actual.get().min(wanted_n)));
+    let change = format!("--replication-factor {wanted_n} --read-quorum {wanted_r} --write-quorum {wanted_w}");
     let of_cluster = |flag, given: Option<u8>, actual: NonZeroU8| {
-        given
-            .filter(|given| *given != actual.get())
-            .map(|given| describe(flag, &given, &actual.get(), &given.to_string()))
+        given.filter(|given| *given != actual.get()).map(|given| describe(flag, &given, &actual.get(), &change))
     };
     [
         of_cluster("replication-factor", given.replication_factor, n),
@@ -38,7 +41,7 @@ pub(super) fn not_applied(node: &Node<Store>, given: &Options) -> [Option<String
 }
 
 fn of_owner<T: Display + PartialEq>(flag: &str, node: &NodeId, given: &T, actual: &T) -> Option<String> {
-    (given != actual).then(|| describe(flag, given, actual, &format!("{node}={given}")))
+    (given != actual).then(|| describe(flag, given, actual, &format!("--{flag} {node}={given}")))
 }
 
 /// `layout apply` changes only the prefixes that it names, so the command also resets those that are not given.
@@ -49,12 +52,13 @@ fn of_strategies(given: &Strategies, actual: &Strategies) -> Option<String> {
         format!("{prefix}={}", longest.unwrap_or_default().1.as_str())
     };
     let changes = prefixes.into_iter().map(change).collect::<Vec<_>>().join(",");
-    (given != actual).then(|| describe("strategy", given, actual, &format!("'{}'", changes.replace('\'', r"'\''"))))
+    (given != actual)
+        .then(|| describe("strategy", given, actual, &format!("--strategy '{}'", changes.replace('\'', r"'\''"))))
 }
 
 fn describe<T: Display>(flag: &str, given: &T, actual: &T, change: &str) -> String {
     format!(
         "--{flag} {given} is not in effect, because the layout has {actual}. Apply it with \
-         `quorate layout apply --{flag} {change}`, or remove the setting"
+         `quorate layout apply {change}`, or remove the setting"
     )
 }

@@ -180,9 +180,11 @@ fn after_a_change_the_layout_overrides_the_flags() {
     cluster.restart(1);
     cluster.grow(&["--replication-factor", "5", "--write-quorum", "4"]);
     settle(&cluster);
-    for (node, flag) in
-        cluster.nodes.iter().zip(["--replication-factor 1", "--replication-factor 4", "--write-quorum 4"])
-    {
+    for (node, flag) in cluster.nodes.iter().zip([
+        "apply --replication-factor 1 --read-quorum 1 --write-quorum 1`",
+        "--replication-factor 4",
+        "--write-quorum 4",
+    ]) {
         node.wait_log(flag);
         let read = node.read("k?r=3&pr=3").json();
         assert_eq!((&read["value"], numbers(&node.get("/api/v1/status").json())), (&json!(1), [3, 2, 2]), "{read}");
