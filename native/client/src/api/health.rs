@@ -38,6 +38,7 @@ pub struct ClusterHealthResponse {
     pub replication: Option<ReplicationStatus>,
     /// The layout and the progress of rebalancing, as the querying node sees them.
     #[serde(skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(feature = "schema", schemars(with = "Option<super::LayoutDetails>"))]
     pub layout: Option<LayoutResponse>,
     /// The progress of a rolling upgrade, as the querying node sees it.
     #[serde(skip_serializing_if = "Option::is_none")]

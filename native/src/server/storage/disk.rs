@@ -93,7 +93,11 @@ impl Disk {
         let (more_objects, is_promise) = (batch.more_objects, batch.is_promise);
         let usage = usage_of(&batch);
         let writes = batch.changes.into_iter();
-        let writes = writes.map(|change| Write { table: change.space.into(), key: change.key, row: change.row });
+        let writes = writes.map(|change| Write {
+            table: Table::of(change.space, &change.key),
+            key: change.key,
+            row: change.row,
+        });
         self.write(writes.collect(), is_promise)?;
         self.keys.fetch_add(more_objects, Ordering::Relaxed);
         self.reclaiming.wrote(Usage { left: self.keys(), ..usage });

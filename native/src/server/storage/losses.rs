@@ -143,7 +143,7 @@ pub(super) fn describe(gap: &Gap) -> String {
         },
         Table::Meta => "the node's metadata and Raft log".into(),
         Table::Hints => "hints for other nodes".into(),
-        Table::Tree => "Merkle trees, which the node rebuilds".into(),
+        Table::Tree => "Merkle trees and the key index, which the node rebuilds".into(),
         Table::Operations => "entries of the operation log".into(),
     }
 }

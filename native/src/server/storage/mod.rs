@@ -51,6 +51,7 @@ use prefetch::Prefetcher;
 pub use salvage::Salvaged;
 pub(crate) use schedule::Writer;
 use source::WithoutValues;
+use table::Table;
 use values::{Directory, LARGE_BYTES};
 use volume::Volume;
 
@@ -341,8 +342,8 @@ impl Prefetch for Store {
 impl Storage for Store {
     fn get(&self, space: Space, key: &[u8]) -> Result<Option<Bytes>, StorageError> {
         let row = match (&self.rows, self.prefetcher()) {
-            (_, Some(prefetcher)) => prefetcher.get(space.into(), key),
-            (Rows::Disk(disk), None) => disk.engine.get(space.into(), key),
+            (_, Some(prefetcher)) => prefetcher.get(Table::of(space, key), key),
+            (Rows::Disk(disk), None) => disk.engine.get(Table::of(space, key), key),
             (Rows::Memory(rows), None) => locked(rows).get(space, key),
         };
         row.inspect_err(|error| self.count_corruption(error))
@@ -350,9 +351,11 @@ impl Storage for Store {
 
     fn scan(&self, space: Space, from: &[u8], to: Option<&[u8]>, limit: PageLimit) -> Result<Page, StorageError> {
         let page = match (&self.rows, &self.reads) {
-            (_, Reads::Prefetched(prefetcher)) => prefetcher.scan(space.into(), from, to, limit),
-            (Rows::Disk(disk), Reads::KeysOnly) => disk.engine.scan_from(&WithoutValues, space.into(), from, to, limit),
-            (Rows::Disk(disk), Reads::Blocking) => disk.engine.scan(space.into(), from, to, limit),
+            (_, Reads::Prefetched(prefetcher)) => prefetcher.scan(Table::of(space, from), from, to, limit),
+            (Rows::Disk(disk), Reads::KeysOnly) => {
+                disk.engine.scan_from(&WithoutValues, Table::of(space, from), from, to, limit)
+            }
+            (Rows::Disk(disk), Reads::Blocking) => disk.engine.scan(Table::of(space, from), from, to, limit),
             (Rows::Memory(rows), _) => locked(rows).scan(space, from, to, limit),
         };
         page.inspect_err(|error| self.count_corruption(error))
@@ -371,7 +374,7 @@ impl Storage for Store {
                     .cloned();
                 disk.apply(batch)?;
                 if let (Some(prefetcher), Some(Change { space, key, row: Some(row) })) = (self.prefetcher(), large) {
-                    prefetcher.keep_written(space.into(), &key, row);
+                    prefetcher.keep_written(Table::of(space, &key), &key, row);
                 }
             }
             Rows::Memory(rows) => {

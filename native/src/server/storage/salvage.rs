@@ -7,7 +7,7 @@ use std::fs::File;
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use quorate_core::salvage::{KEY_INDEX_ROWS, Loss, NODE_ROWS, Recovery, STRONG_ROWS};
+use quorate_core::salvage::{Loss, NODE_ROWS, Recovery, STRONG_ROWS};
 use quorate_core::storage::{Batch, MemoryStore, Space, Storage as _, StorageError};
 
 use super::directory::DataDirectory;
@@ -177,17 +177,13 @@ fn copy(directory: &DataDirectory, mut target: Target<'_>, caller: Caller) -> Re
     }
     let wal = replay(directory, &mut target)?;
     let has_lost_journal_records = wal == Wal::Corrupt;
-    let is_in_index = |gap: &Gap| gap.table == Table::Meta && gap.is_within(KEY_INDEX_ROWS);
-    let is_needed = |gap: &Gap| matches!(gap.table, Table::Meta | Table::Objects | Table::Strong) && !is_in_index(gap);
+    let is_needed = |gap: &Gap| matches!(gap.table, Table::Meta | Table::Objects | Table::Strong);
     let mut recovery = None;
     if has_lost_journal_records || target.gaps.iter().any(is_needed) {
         recovery = Some(recover(&mut target, has_lost_journal_records)?);
-    } else if target.gaps.iter().any(is_in_index) {
-        // The core rebuilds a missing key index.
-        retain(&mut target, Space::Meta, |key| !key.starts_with(KEY_INDEX_ROWS))?;
     }
     if recovery.is_some() || target.gaps.iter().any(|gap| gap.table == Table::Tree) {
-        // The core rebuilds missing Merkle trees.
+        // The core rebuilds missing Merkle trees, and the key index in the same table.
         retain(&mut target, Space::Tree, |_| false)?;
     }
     target.flush()?;

@@ -1,6 +1,7 @@
 //! The tables of an engine, and writes to them.
 
 use bytes::Bytes;
+use quorate_core::salvage::KEY_INDEX_ROWS;
 use quorate_core::storage::{Space, StorageError};
 use serde::{Deserialize, Serialize};
 
@@ -19,6 +20,12 @@ pub(super) enum Table {
 impl Table {
     pub(super) const ALL: [Self; 6] =
         [Self::Meta, Self::Objects, Self::Hints, Self::Tree, Self::Operations, Self::Strong];
+
+    /// Returns the table of a row, or of the scan that starts at it. The key index shares the table of the Merkle trees:
+    /// both can be rebuilt, so their corruption must not take the node's metadata with it.
+    pub(super) fn of(space: Space, key: &[u8]) -> Self {
+        if space == Space::Meta && key.starts_with(KEY_INDEX_ROWS) { Self::Tree } else { space.into() }
+    }
 
     /// Returns the index in [`Self::ALL`].
     pub(super) const fn number(self) -> usize {

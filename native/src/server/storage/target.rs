@@ -29,11 +29,6 @@ impl Gap {
         Self { table, from: Vec::new(), to: None }
     }
 
-    /// Returns whether only keys with this prefix may be lost.
-    pub(super) fn is_within(&self, prefix: &[u8]) -> bool {
-        self.from.starts_with(prefix) && self.to.as_ref().is_some_and(|to| to.starts_with(prefix))
-    }
-
     /// Returns whether a key with this prefix may be lost.
     pub(super) fn touches(&self, prefix: &[u8]) -> bool {
         (&self.from[..] < prefix || self.from.starts_with(prefix)) && self.to.as_deref().is_none_or(|to| to >= prefix)

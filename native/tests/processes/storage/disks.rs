@@ -94,6 +94,8 @@ fn a_full_disk_rejects_writes_and_serves_reads_and_deletes() {
         for key in ["kept", "deleted"] {
             assert_eq!(node.write(key, &json!(1)).status, 200);
         }
+        // The layout that names the Raft group cannot be stored once another program has taken the reserve.
+        wait_until("the node votes", || node.get("/api/v1/strong/status").json()["votes"] == true);
         disk.remount("size=150m");
         for key in ["new", "kept"] {
             let rejected = node.write(key, &json!(2));
