@@ -93,6 +93,8 @@ enum Part {
     Growth,
     /// Single-key requests compared with batches, on three nodes
     Batches,
+    /// CPU time of listing ten keys among a thousand and among a million, on three nodes
+    Listing,
     /// Three nodes with values of 100 bytes to 1 MB
     Values,
     /// Three nodes with a million keys that expire within minutes and are garbage collected; takes twenty minutes
@@ -164,6 +166,7 @@ fn measure(run: &mut Run<'_>, progress: &mut Progress, part: Part, other_client:
         Part::History => run.history(progress),
         Part::Sizes => run.sizes(progress),
         Part::Growth => run.growth(progress, nodes),
+        Part::Listing => run.listing(progress),
         Part::Batches => run.batches(progress),
         Part::Values => run.values(progress),
         Part::Ends => run.ends(progress),

@@ -9,6 +9,7 @@ mod growth;
 mod health;
 mod installed;
 mod leaders;
+mod listing;
 mod memory;
 mod others;
 mod redis;
