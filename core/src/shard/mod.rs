@@ -42,7 +42,7 @@ use self::store::barrier::Deferred;
 #[cfg(feature = "sim")]
 pub(crate) use self::store::hint_rows::hinted;
 #[cfg(any(test, feature = "sim"))]
-pub(crate) use self::store::key_index::misindexed_key;
+pub(crate) use self::store::key_index_rows::misindexed_key;
 pub use self::store::rows::seal;
 #[cfg(feature = "sim")]
 pub(crate) use self::store::rows::{load as held, object_key, placed_at, was_synced_under, watermark_of};

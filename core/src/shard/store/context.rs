@@ -10,7 +10,7 @@ use super::by_slice::BySlice;
 use super::gc_backlog::Waiting;
 use super::hint_rows::Hints;
 use super::horizon_rows::{self, Horizons};
-use super::key_index::KeyIndex;
+use super::key_index_rows::KeyIndex;
 use super::long_keys::LongKeys;
 use super::marks::{Marks, SyncMark};
 use super::slice_tree::SliceTree;

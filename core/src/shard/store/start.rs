@@ -1,7 +1,7 @@
 //! Loads a shard's state from its rows at start-up.
 
 use super::by_slice::BySlice;
-use super::key_index::KeyIndex;
+use super::key_index_rows::KeyIndex;
 use super::marks::{Marks, SyncMark};
 use super::rows::{self, bounds, issuer_of, marks_key, read_synced};
 use super::slice_tree::SliceTree;

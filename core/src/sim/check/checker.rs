@@ -13,7 +13,7 @@ use super::invariant::Invariant;
 use super::loss_budget::Losses;
 use super::oracle::Oracle;
 use super::rejections::Rejections;
-use super::replication::Replications;
+use super::replications::Replications;
 use super::sessions::Sessions;
 use super::verdict::{CoverageMark, Fault, Tally, Violation};
 use crate::config::Replication;

@@ -28,6 +28,7 @@ mod oracle;
 mod preference_lists;
 mod rejections;
 mod replication;
+mod replications;
 mod responses;
 mod sessions;
 pub(super) mod strong;
