@@ -223,16 +223,13 @@ pub(crate) fn modified(file: &Path) -> Option<SystemTime> {
     fs::metadata(file).and_then(|metadata| metadata.modified()).ok()
 }
 
-/// Finds Chromium, installing it from Debian's packages if allowed. The headless shell is preferred: it is the same
-/// engine, and opens a page with half the work.
+/// Finds Chromium. The headless shell is installed from Debian's packages if allowed, even beside a full browser: it is
+/// the same engine, and opens a page with half the work.
 pub(crate) fn chromium(progress: &mut Progress) -> Result<PathBuf> {
-    let find =
-        || ["chromium-headless-shell", "chromium", "chromium-browser", "google-chrome"].into_iter().find_map(on_path);
-    if let Some(chromium) = find() {
-        return Ok(chromium);
-    }
-    install_from_debian(progress, &["chromium-headless-shell"])?;
-    find().context("Chromium is not installed")
+    from_debian(progress, "chromium-headless-shell", "chromium-headless-shell").or_else(|missing| {
+        progress.log(&format!("{missing:#}; a full browser makes the tests slower"));
+        ["chromium", "chromium-browser", "google-chrome"].into_iter().find_map(on_path).ok_or(missing)
+    })
 }
 
 /// Finds a program, installing its Debian package if allowed.
