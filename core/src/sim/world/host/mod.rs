@@ -2,7 +2,9 @@
 //! routes events between the parts of its process and passes all other outputs to the simulator. It never decides what
 //! fails.
 
+mod clock;
 mod drive;
+mod io;
 
 use alloc::boxed::Box;
 use alloc::collections::{BTreeMap, VecDeque};
@@ -15,34 +17,32 @@ use core::time::Duration;
 use crate::causality::Dot;
 use crate::cluster_version::ClusterVersion;
 use crate::config::{ClusterConfig, Config, Trace};
-use crate::effects::Outputs;
-use crate::event::Event;
 use crate::hash::Slice;
 use crate::id::{Address, GroupId, NodeId, RaftMemberId, Token};
-use crate::layout::{ChangeError, ChangeSet, Layout, LayoutId, Rings};
-use crate::listing::{ListError, ListPage, ListRequest, SortedRequest};
+use crate::layout::{ChangeSet, Layout, LayoutId};
+use crate::listing::{ListRequest, SortedRequest};
 use crate::message::{Envelope, Message};
-use crate::node::{self, Node, ShardEvent, ToShard};
+use crate::node::{self, Node};
 use crate::raft::{Entry, Index};
 use crate::rng::Rng;
-use crate::shard::{self, Reply, Request, Shard};
-use crate::storage::{MemoryStore, Seq, Space, StorageError};
+use crate::shard::{self, Request, Shard};
+use crate::storage::{MemoryStore, Seq, Space};
 use crate::strong::{self, Strong};
 use crate::time::{Time, WallTime};
-use crate::transaction::{Evaluated, Evaluation, StrongReply, StrongRequest};
+use crate::transaction::{Evaluated, StrongRequest};
 use crate::view::ProcessState;
 
+pub(crate) use self::clock::true_wall;
+use self::clock::{WALL_INTERVAL, WallClock};
 use self::drive::Drive;
+pub(crate) use self::io::HostOutput;
+use self::io::{ProcessInput, from_node_output, from_shard_output, from_strong_output};
 use super::disk::{SimStore, StepCost};
 use super::evaluator::Evaluator;
 use crate::sim::Setting;
 
 /// The number of shards per process: more than one, to exercise routing between them.
 const SHARDS: u32 = 2;
-/// Simulated wall-clock time starts at the beginning of 2026.
-const WALL_BEGIN_MS: u64 = 1_767_225_600_000;
-/// The interval at which a shard gets the wall-clock time, as in the native runtime.
-const WALL_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Returns the name of the node with an index: `A` to `Z`, then `A1` to `Z1`, and so on.
 ///
@@ -71,82 +71,6 @@ pub(crate) type Part = u32;
 pub(crate) const CONTROL: Part = 0;
 /// The state machine of the strong keys.
 const STRONG: Part = SHARDS + 1;
-
-/// An output of a process, for the simulator to execute. Large payloads are boxed: most outputs are wake-ups, and each
-/// is moved several times.
-#[derive(Clone, Debug)]
-pub(crate) enum HostOutput {
-    Send {
-        to: NodeId,
-        envelope: Box<Envelope>,
-    },
-    Contact {
-        address: Address,
-        envelope: Box<Envelope>,
-    },
-    Reply {
-        token: Token,
-        reply: Box<Reply>,
-    },
-    Listed {
-        token: Token,
-        result: Box<Result<ListPage, ListError>>,
-    },
-    StrongReply {
-        token: Token,
-        reply: Box<StrongReply>,
-    },
-    Sync {
-        part: Part,
-        upto: Seq,
-    },
-    Wake {
-        part: Part,
-        at: Time,
-    },
-    Evaluate(Box<Evaluation>),
-    Event(Box<Event>),
-    /// The node routes by this layout from now on. It is durable, so no node may see another layout with the same
-    /// version.
-    Routed(Arc<Rings>),
-    /// A change of the replication was rejected.
-    Rejected(Box<ChangeError>),
-    /// The node has left the cluster permanently.
-    Left,
-    /// The process hit a fatal error.
-    Failed(StorageError),
-}
-
-/// The token of a request to change the replication.
-const REPLICATION_CHANGE: Token = Token(1);
-
-/// An input for one state machine of a process.
-#[derive(Clone, Debug)]
-enum ProcessInput {
-    Node(node::Input),
-    ChangeLayout(ChangeSet),
-    Shard(u32, shard::Input),
-    ListSorted(u32, Token, SortedRequest),
-    Strong(strong::Input),
-}
-
-impl ProcessInput {
-    fn step_node(self, node: &mut Node<SimStore>, now: Time) -> Outputs<'_, node::Output> {
-        match self {
-            Self::Node(input) => node.step(now, input),
-            Self::ChangeLayout(changes) => node.change_layout(now, REPLICATION_CHANGE, None, changes),
-            _ => unreachable!("an input of the control plane"),
-        }
-    }
-
-    fn step_shard(self, shard: &mut Shard<SimStore>, now: Time) -> Outputs<'_, shard::Output> {
-        match self {
-            Self::Shard(_, input) => shard.step(now, input),
-            Self::ListSorted(_, token, request) => shard.list_sorted(now, token, request),
-            _ => unreachable!("an input of a shard"),
-        }
-    }
-}
 
 #[derive(Clone, Debug)]
 struct Process {
@@ -193,31 +117,6 @@ struct RequiredVersions {
     stored: ClusterVersion,
     /// The version required of peers.
     peers: ClusterVersion,
-}
-
-/// The wall clock of a host: an offset from the true time, and a constant drift.
-#[derive(Clone, Copy, Debug, Default)]
-struct WallClock {
-    offset_ms: i64,
-    drift_ppm: i32,
-    since: Time,
-}
-
-/// Returns the true wall-clock time.
-pub(crate) const fn true_wall(at: Time) -> WallTime {
-    WallTime(WALL_BEGIN_MS + at.as_ms())
-}
-
-impl WallClock {
-    /// Returns the offset from the true time, in milliseconds.
-    fn offset_ms(&self, now: Time) -> i64 {
-        let passed = i64::try_from(now.since(self.since).as_millis()).unwrap_or(i64::MAX);
-        self.offset_ms.saturating_add(passed.saturating_mul(i64::from(self.drift_ppm)) / 1_000_000)
-    }
-
-    fn read(&self, now: Time) -> WallTime {
-        WallTime(true_wall(now).0.saturating_add_signed(self.offset_ms(now)))
-    }
 }
 
 /// A simulated computer.
@@ -507,38 +406,6 @@ impl Host {
         self.drive.copy = Some((now, Arc::new(copies)));
     }
 
-    /// Returns the offset of the wall clock from the true time, in milliseconds.
-    pub(crate) fn clock_ahead_ms(&self, now: Time) -> i64 {
-        self.clock.offset_ms(now)
-    }
-
-    /// Makes the clock jump and sets its drift. Returns its new offset from the true time, in milliseconds.
-    pub(crate) fn set_clock(&mut self, now: Time, jump_ms: i64, drift_ppm: i32) -> i64 {
-        self.latest_wall = self.latest_wall(now);
-        let offset_ms = self.clock.offset_ms(now).saturating_add(jump_ms);
-        self.clock = WallClock { offset_ms, drift_ppm, since: now };
-        offset_ms
-    }
-
-    /// Returns the latest time that the clock has ever shown.
-    pub(crate) fn latest_wall(&self, now: Time) -> WallTime {
-        self.latest_wall.max(self.clock.read(now))
-    }
-
-    /// Sets the clock to the true time.
-    pub(crate) fn set_clock_right(&mut self, now: Time) {
-        let ahead_ms = self.clock.offset_ms(now);
-        self.set_clock(now, -ahead_ms, 0);
-    }
-
-    /// Returns true if the clock was within a tolerance of the true time during an interval, and the process had picked
-    /// that up.
-    pub(crate) fn clock_is_right(&self, from: Time, to: Time, within: Duration) -> bool {
-        let is_right = |at: Time| Duration::from_millis(self.clock.offset_ms(at).unsigned_abs()) * 2 <= within;
-        let is_known = self.clock.since == Time::ZERO || self.clock.since + WALL_INTERVAL * 2 <= from;
-        is_known && is_right(from) && is_right(to)
-    }
-
     /// Records the wake-up time of a state machine. Returns true if it changed.
     pub(crate) fn wants_waking(&mut self, part: Part, at: Time) -> bool {
         let wake = &mut self.wakes[usize::try_from(part).expect("few parts")];
@@ -825,80 +692,7 @@ impl Host {
     }
 }
 
-/// Converts an output of the control plane; `None` if it concerns only its own process.
-fn from_node_output(output: node::Output, routed: &mut LayoutId, needs: &mut RequiredVersions) -> Option<HostOutput> {
-    Some(match output {
-        node::Output::Shards(event) => return new_route(&event, routed),
-        node::Output::Level { stored, needed } => {
-            *needs = RequiredVersions { stored: needs.stored.max(stored), peers: needed };
-            return None;
-        }
-        node::Output::Send { to, envelope } => HostOutput::Send { to, envelope: Box::new(envelope) },
-        node::Output::Contact { address, envelope } => HostOutput::Contact { address, envelope: Box::new(envelope) },
-        node::Output::Sync { upto } => HostOutput::Sync { part: CONTROL, upto },
-        node::Output::Wake { at } => HostOutput::Wake { part: CONTROL, at },
-        node::Output::Event(event) => HostOutput::Event(Box::new(event)),
-        node::Output::Failed(error) => HostOutput::Failed(error),
-        node::Output::Left => HostOutput::Left,
-        node::Output::LayoutChanged { token: REPLICATION_CHANGE, result: Err(error) } => {
-            HostOutput::Rejected(error.into())
-        }
-        // Not needed here: names are addresses, no node is introduced, operators inspect the layout directly, and no
-        // application uses user events or queries.
-        node::Output::Address(_)
-        | node::Output::Introduced { .. }
-        | node::Output::LayoutChanged { .. }
-        | node::Output::Fired { .. }
-        | node::Output::Asked { .. }
-        | node::Output::Answered { .. }
-        | node::Output::Heard(_) => return None,
-    })
-}
-
-/// Converts an output of a shard; `None` if it is an event for the control plane, which is queued.
-fn from_shard_output(part: Part, output: shard::Output, inputs: &mut VecDeque<ProcessInput>) -> Option<HostOutput> {
-    Some(match output {
-        shard::Output::Control(event) => {
-            inputs.push_back(ProcessInput::Node(node::Input::Shard(event)));
-            return None;
-        }
-        shard::Output::Send { to, envelope } => HostOutput::Send { to, envelope: Box::new(envelope) },
-        shard::Output::Reply { token, reply } => HostOutput::Reply { token, reply },
-        shard::Output::Listed { token, result } => HostOutput::Listed { token, result },
-        shard::Output::Sync { upto } => HostOutput::Sync { part, upto },
-        shard::Output::Wake { at } => HostOutput::Wake { part, at },
-        shard::Output::Failed(error) => HostOutput::Failed(error),
-        shard::Output::Event(event) => HostOutput::Event(Box::new(event)),
-    })
-}
-
-/// Converts an output of the strong-keys state machine; `None` if it stays within the process.
-fn from_strong_output(output: strong::Output, inputs: &mut VecDeque<ProcessInput>) -> Option<HostOutput> {
-    Some(match output {
-        strong::Output::Control(event) => {
-            inputs.push_back(ProcessInput::Node(node::Input::Shard(event)));
-            return None;
-        }
-        strong::Output::Send { to, envelope } => HostOutput::Send { to, envelope: Box::new(envelope) },
-        strong::Output::Reply { token, reply } => HostOutput::StrongReply { token, reply },
-        strong::Output::Sync { upto } => HostOutput::Sync { part: STRONG, upto },
-        strong::Output::Wake { at } => HostOutput::Wake { part: STRONG, at },
-        strong::Output::Failed(error) => HostOutput::Failed(error),
-        strong::Output::Event(event) => HostOutput::Event(Box::new(event)),
-        strong::Output::Evaluate(evaluation) => HostOutput::Evaluate(evaluation),
-        // A graceful shutdown ends after a fixed delay, whichever node is the leader then.
-        strong::Output::MayStop => return None,
-    })
-}
-
 /// Returns the number of state machines in a process.
 const fn parts(has_strong_keys: bool) -> Part {
     if has_strong_keys { STRONG + 1 } else { STRONG }
-}
-
-/// Reports the layout that the shards route by from now on, if it differs from `before`.
-fn new_route(event: &ShardEvent, before: &mut LayoutId) -> Option<HostOutput> {
-    let ToShard::RoutingSnapshot(snapshot) = &event.0 else { return None };
-    let is_new = core::mem::replace(before, snapshot.rings.id) != snapshot.rings.id;
-    is_new.then(|| HostOutput::Routed(snapshot.rings.clone()))
 }
