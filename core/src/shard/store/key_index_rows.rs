@@ -57,17 +57,14 @@ pub(super) fn mark_key(slice: Slice) -> Vec<u8> {
     [KEY_INDEX_ROWS, &[MARKS, slice.number()]].concat()
 }
 
-/// Returns a key that has an object or an index row in a slice, but not both.
+/// Returns a key that has an object or an index row, but not both. It ignores corruption, which would fail a scan.
 #[cfg(any(test, feature = "sim"))]
-pub(crate) fn misindexed_key(store: &crate::storage::MemoryStore, slice: Slice) -> Option<Key> {
+pub(crate) fn misindexed_key(store: &crate::storage::MemoryStore) -> Option<Key> {
     use alloc::collections::BTreeSet;
 
-    use super::rows;
-    use crate::storage::PageLimit;
-    let ((first, end), all) = (rows::bounds(slice), PageLimit { rows: u32::MAX, bytes: u32::MAX });
-    let objects = store.scan(Space::Objects, &first, end.as_ref().map(|end| &end[..]), all).ok()?.rows;
-    let index = store.scan(Space::Meta, &row_key(slice, &[]), Some(&row_key(slice, &[u8::MAX])), all).ok()?.rows;
-    let objects: BTreeSet<Key> = objects.iter().filter_map(|(place, _)| Some(rows::placed_at(place)?.1)).collect();
-    let index: BTreeSet<Key> = index.iter().filter_map(|(row, _)| key_in(row)).collect();
-    objects.symmetric_difference(&index).next().cloned()
+    let objects = store.rows(Space::Objects).filter_map(|(place, _)| super::rows::placed_at(place));
+    let objects: BTreeSet<(u8, Key)> = objects.map(|(at, key)| (at.slice().number(), key)).collect();
+    let entry = |row: &[u8]| Some((*row.strip_prefix(KEY_INDEX_ROWS)?.first()?, key_in(row)?));
+    let index = store.rows(Space::Meta).filter_map(|(row, _)| entry(row)).filter(|(slice, _)| *slice != MARKS);
+    objects.symmetric_difference(&index.collect()).next().map(|(_, key)| key.clone())
 }

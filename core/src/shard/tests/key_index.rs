@@ -51,7 +51,7 @@ impl Cluster {
     #[track_caller]
     fn wait_indexed(&mut self, name: &str) {
         self.wait_for(|cluster| (cluster.unindexed_ppm(name) == 0).then_some(()));
-        assert_eq!(Slice::all().find_map(|slice| misindexed_key(&self.disk(name).rows, slice)), None);
+        assert_eq!(misindexed_key(&self.disk(name).rows), None);
     }
 
     /// Restarts a node with the rows that a salvage keeps of its index.

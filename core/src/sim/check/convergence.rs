@@ -9,7 +9,6 @@ use super::checker::Checker;
 use crate::causality::{Dot, SiblingSet};
 use crate::cluster_version::ClusterVersion;
 use crate::config::Strategy;
-use crate::hash::Slice;
 use crate::id::{Key, NodeId};
 use crate::membership::State;
 use crate::node::Node;
@@ -145,7 +144,7 @@ pub(crate) fn misindexed_store(cluster: &Cluster) -> Option<String> {
             let has_index = rows.any(|(row, _)| row.starts_with(KEY_INDEX_ROWS));
             return has_index.then(|| format!("{} has a key index before the upgrade is finished", host.node));
         }
-        let key = Slice::all().find_map(|slice| shard::misindexed_key(host.store_of(slice).memory(), slice))?;
+        let key = host.shards().iter().find_map(|shard| shard::misindexed_key(shard.storage().memory()))?;
         Some(format!("the key index of {} is wrong about {key:?}", host.node))
     })
 }
