@@ -108,19 +108,17 @@ impl<'a> History<'a> {
     }
 
     /// Returns true if an item may have been expired for a change at `at`, and still be live by the reader's clock. A
-    /// change removes only live items, and expiry only hides.
+    /// removal by name removes only live items, and expiry only hides.
     fn may_outlive_removal(&self, write: &Write, item: &Item, at: Time) -> bool {
         let is_between = |expiry: Time| expiry <= at + self.skew() && self.reading.now < expiry + self.skew();
-        self.allows(Exemption::ClockSkew)
-            && self
-                .effective()
-                .any(|ttl| ttl.earliest_expiry().is_some_and(is_between) && self.may_apply(ttl, write, item))
+        self.allows(Exemption::ClockSkew) && self.may_expire(write, item, is_between)
     }
 
     fn is_removed(&self, write: &'a Write, item: &Item) -> bool {
         let Some(own) = &write.acknowledgement else { return false };
         let dots = (0..write.entries().max(1)).map(|index| Dot { counter: own.dot.counter + index, ..own.dot });
         let is_increment = matches!(item, Item::Increment(_));
+        let is_named = |removal: &Write| removal.change().is_some_and(|change| !change.replace);
         self.others(write).filter(|other| other.removes(item)).any(|other| match other.reflected(self.reading) {
             // A context can cover some versions of a write and not the others. Increments supersede a counter's dots
             // too, so `removed_by_context` decides those.
@@ -131,7 +129,7 @@ impl<'a> History<'a> {
             }
             // A plain write that gets a second dot has seen more than it has reset.
             Some(_) if is_increment && other.change().is_none() && self.are_dots_ambiguous(write, other) => false,
-            Some(theirs) if other.change().is_some() && self.may_outlive_removal(write, item, theirs.at) => false,
+            Some(theirs) if is_named(other) && self.may_outlive_removal(write, item, theirs.at) => false,
             // Combined changes that got new dots all report the same one.
             Some(theirs) => own.dot != theirs.dot && theirs.replaced.covers(own.dot),
             None => false,
@@ -182,8 +180,13 @@ impl<'a> History<'a> {
     }
 
     fn may_have_expired(&self, write: &Write, item: &Item) -> bool {
+        self.may_expire(write, item, |expiry| expiry <= self.reading.now + self.skew())
+    }
+
+    /// Returns true if a TTL that was not overridden may end an item at a time that satisfies `is_wanted`.
+    fn may_expire(&self, write: &Write, item: &Item, is_wanted: impl Fn(Time) -> bool) -> bool {
         self.effective().any(|ttl| {
-            let expiry = ttl.earliest_expiry().filter(|expiry| *expiry <= self.reading.now + self.skew());
+            let expiry = ttl.earliest_expiry().filter(|expiry| is_wanted(*expiry));
             expiry.is_some_and(|expiry| self.may_apply(ttl, write, item) && !self.is_overridden(ttl, expiry, write))
         })
     }
