@@ -46,7 +46,7 @@ impl SortedRequest {
 /// A key that some owner has an object for.
 #[derive(Clone, Debug)]
 enum Candidate {
-    Unread,
+    Unread(Position),
     /// It is deleted or expired.
     Absent,
     Found(ListedKey),
@@ -130,7 +130,8 @@ impl SortedWalk {
         let is_complete = Self::is_complete(&self.runs);
         let next = self.candidates.iter().take_while(|(key, _)| is_complete(key)).take(self.wanted().min(affordable));
         let mut by_slice: BTreeMap<Slice, Vec<Position>> = BTreeMap::new();
-        for at in next.filter(|(_, state)| matches!(state, Candidate::Unread)).map(|(key, _)| Position::of(key)) {
+        for (_, state) in next {
+            let Candidate::Unread(at) = *state else { continue };
             if by_slice.len() < self.pages_max || by_slice.contains_key(&at.slice()) {
                 by_slice.entry(at.slice()).or_default().push(at);
             }
@@ -169,12 +170,12 @@ impl SortedWalk {
         while self.found.len() < self.keys_max
             && let Some(first) = self.candidates.first_entry()
             && is_complete(first.key())
-            && !matches!(first.get(), Candidate::Unread)
+            && !matches!(first.get(), Candidate::Unread(_))
         {
             let (key, state) = first.remove_entry();
             match state {
                 Candidate::Found(found) => self.found.push(found),
-                Candidate::Absent | Candidate::Unread => self.absent += 1,
+                Candidate::Absent | Candidate::Unread(_) => self.absent += 1,
             }
             self.after = Some(key);
         }
@@ -186,7 +187,10 @@ impl SortedWalk {
             Some(rest) => self.runs.insert(slice, rest),
             None => self.runs.remove(&slice),
         };
-        self.candidates.extend(page.found.into_iter().map(|found| (found.key, Candidate::Unread)));
+        for ListedKey { key, .. } in page.found {
+            let at = Position::of(&key);
+            self.candidates.insert(key, Candidate::Unread(at));
+        }
     }
 
     fn take_objects(&mut self, positions: &[Position], page: ListPage) {
@@ -194,9 +198,10 @@ impl SortedWalk {
         self.rows += u32::try_from(read.len()).expect("a page has few parts");
         self.bytes = self.bytes.saturating_add(page.bytes);
         let mut found: BTreeMap<Key, ListedKey> = page.found.into_iter().map(|one| (one.key.clone(), one)).collect();
-        let is_read = |(key, _): &(&Key, &mut Candidate)| read.binary_search(&Position::of(key)).is_ok();
-        for (key, state) in self.candidates.iter_mut().filter(is_read) {
-            *state = found.remove(key).map_or(Candidate::Absent, Candidate::Found);
+        for (key, state) in &mut self.candidates {
+            if matches!(state, Candidate::Unread(at) if read.binary_search(at).is_ok()) {
+                *state = found.remove(key).map_or(Candidate::Absent, Candidate::Found);
+            }
         }
     }
 

@@ -30,10 +30,9 @@ pub(super) struct ListQuery {
 
 const NARROW: PageLimit = PageLimit { rows: limits::NARROW_PREFIX_ROWS_MAX, bytes: limits::PAGE_BYTES_MAX };
 
-/// Returns true if a message belongs to a listing that reads all objects of one slice after another.
+/// Returns true if a message belongs to a listing that reads one slice after another.
 pub(in crate::shard) fn scans_ring(message: &ListMessage) -> bool {
-    matches!(message, ListMessage::Ask { wanted, parts, .. }
-        if wanted.prefix.is_empty() && parts.iter().any(|part| part.first < part.last))
+    matches!(message, ListMessage::Ask { parts, .. } if parts.iter().any(|part| part.first < part.last))
 }
 
 fn run_limit(wanted: &ListFilter) -> PageLimit {

@@ -30,8 +30,7 @@ impl<S: Storage> Context<S> {
     }
 
     /// Adds to a batch that a key's object is created or removed. Call [`Self::note_object`] once it is applied.
-    pub(super) fn put_key(&self, batch: &mut Batch, key: &Key, exists: bool) {
-        let slice = Position::of(key).slice();
+    pub(super) fn put_key(&self, batch: &mut Batch, slice: Slice, key: &Key, exists: bool) {
         match self.key_indexes[slice] {
             KeyIndex::Empty if exists && self.may_index() => {
                 batch.index(mark_key(slice), Some(Bytes::from_static(COMPLETE)));

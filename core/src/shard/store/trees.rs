@@ -74,7 +74,7 @@ impl<S: Storage> Context<S> {
         rows::put_expiry(&mut batch, key, before, set);
         batch.more_objects = i64::from(set.is_some()) - i64::from(!before.context().is_empty());
         if batch.more_objects != 0 {
-            self.put_key(&mut batch, key, set.is_some());
+            self.put_key(&mut batch, slice, key, set.is_some());
         }
         let (old, new) = (rows::merkle_sum(key, before), set.map_or(Sum::EMPTY, |set| rows::merkle_sum(key, set)));
         let state = &self.trees[slice];
@@ -87,7 +87,7 @@ impl<S: Storage> Context<S> {
         }
         let seq = self.apply_with_tree(batch, slice, leaf, leaf_sum)?;
         self.update_rebuild(at, &place, old, new);
-        self.note_stored(key, seq, set.is_some());
+        self.note_stored(slice, key, seq, set.is_some());
         Ok(())
     }
 
@@ -113,12 +113,12 @@ impl<S: Storage> Context<S> {
         Ok(seq)
     }
 
-    fn note_stored(&mut self, key: &Key, seq: Seq, holds: bool) {
+    fn note_stored(&mut self, slice: Slice, key: &Key, seq: Seq, holds: bool) {
         self.barrier.record_write(RowHash::of_object(key), seq);
         if !holds {
             return;
         }
-        self.note_object(Position::of(key).slice());
+        self.note_object(slice);
         self.effects.detail(|| EventKind::Stored { key: key.clone() });
         if !self.holds_data {
             self.holds_data = true;
@@ -164,10 +164,10 @@ impl<S: Storage> Context<S> {
             rows::put_object(&mut batch, place.clone(), set);
         }
         rows::mark_deleted(&mut batch, key, set.is_deleted());
-        self.put_key(&mut batch, key, !set.context().is_empty());
+        self.put_key(&mut batch, slice, key, !set.context().is_empty());
         rows::put_expiry(&mut batch, key, &SiblingSet::default(), Some(set));
         let seq = self.apply_with_tree(batch, slice, leaf.index(), leaf_sum)?;
-        self.note_stored(key, seq, !set.context().is_empty());
+        self.note_stored(slice, key, seq, !set.context().is_empty());
         Ok(())
     }
 
