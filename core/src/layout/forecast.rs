@@ -159,12 +159,11 @@ impl<'a> Range<'a> {
             others: others().count(),
             remaining: others().filter(|other| !self.is_lost(other)).count(),
         };
-        let changes_replication =
-            self.rings.changes_replication(reading.id.version) || self.target.replication() != self.rings.replication();
+        let changes_replication = self.rings.changes_replication(reading.id.version, self.target);
         if holds && !changes_replication && self.owners(self.target).len() >= owners.len() {
             return true;
         }
-        let is_fenced = changes_replication && reading.id.version + 1 < self.target.id.version;
+        let is_fenced = self.rings.fences_pulls(reading.id.version, self.target);
         let needed = sources.needed(reading.replication(), holds, is_fenced);
         others().filter(|other| self.layout_snapshot.is_up(other)).count() >= needed
     }

@@ -251,19 +251,19 @@ impl Rings {
 
     fn shrinks_since(&self, old: &Active, at: Position) -> bool {
         let owners = |ring: &Ring| ring.preference_list(at).primaries().len();
-        owners(self.ring()) < owners(&old.ring) || self.changes_replication(old.id.version)
+        owners(self.ring()) < owners(&old.ring) || self.changes_replication(old.id.version, self.newest())
     }
 
-    /// Returns `true` if the layouts from version `under` on do not all have the same replication.
-    pub(crate) fn changes_replication(&self, under: u64) -> bool {
-        self.since(under).iter().any(|active| active.replication() != self.replication())
+    /// Returns `true` if a layout from version `under` on has another replication than `target`.
+    pub(super) fn changes_replication(&self, under: u64, target: &Active) -> bool {
+        self.since(under).iter().any(|active| active.replication() != target.replication())
     }
 
-    /// Returns `true` if a pull from the owners under version `under` skips a layout, and the replication changes. That
-    /// layout may have taken over the slice already, with writes that reach too few of those owners. Such a pull is
-    /// fenced like a read.
-    pub(crate) fn fences_pulls(&self, under: u64) -> bool {
-        under.saturating_add(1) < self.id.version && self.changes_replication(under)
+    /// Returns `true` if a pull for `target` from the owners under version `under` skips a layout, and the replication
+    /// changes. That layout may have taken over the slice already, with writes that reach too few of those owners. Such
+    /// a pull is fenced like a read.
+    pub(crate) fn fences_pulls(&self, under: u64, target: &Active) -> bool {
+        under.saturating_add(1) < target.id.version && self.changes_replication(under, target)
     }
 
     /// Returns `true` if `source` no longer owns the position, so that it may hold leftovers there, and `target` will

@@ -101,11 +101,9 @@ impl Repairs {
     fn evaluate<S: Storage>(&mut self, context: &mut Context<S>, key: &Key) {
         let (Some(routing), Some(heal)) = (&context.routing, self.0.get(key)) else { return };
         let reading = routing.rings.reading(Position::of(key).slice());
-        let (replication, owners) =
-            (reading.replication(), reading.ring.preference_list(Position::of(key)).primaries());
-        let least = usize::from(replication.r.get().min(replication.w.get())).min(owners.len());
+        let owners = reading.ring.preference_list(Position::of(key)).primaries();
         let others: Vec<&NodeId> = owners.iter().filter(|node| **node != routing.me).collect();
-        let needed = (owners.len() + 1 - least).min(others.len()).max(1);
+        let needed = (owners.len() + 1 - super::sources::min_quorum(reading, owners)).min(others.len()).max(1);
         let synced = others.iter().filter(|node| heal.synced.contains(**node)).count();
         let all_responded = context.other_owners(key).iter().all(|node| heal.has_responded(node));
         if synced < needed && !all_responded {

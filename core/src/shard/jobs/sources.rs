@@ -70,7 +70,8 @@ pub(super) fn missing_sources(
         let remaining = others.iter().filter(|node| !is_lost(routing, reading, node)).count();
         let sources = Sources { owners: primaries.len(), others: others.len(), remaining };
         let has_own = is_kept && primaries.contains(me);
-        let needed = sources.needed(reading.replication(), has_own, rings.fences_pulls(reading.id.version));
+        let needed =
+            sources.needed(reading.replication(), has_own, rings.fences_pulls(reading.id.version, rings.newest()));
         let done = others.iter().filter(|node| gave.synced.contains(**node)).count();
         if done >= needed || others.iter().all(|node| has_given(node)) {
             continue;
@@ -100,7 +101,7 @@ pub(super) fn missing_sources(
 }
 
 /// Returns the minimum number of these owners in any quorum of their layout.
-fn min_quorum(layout: &Active, owners: &[NodeId]) -> usize {
+pub(super) fn min_quorum(layout: &Active, owners: &[NodeId]) -> usize {
     let replication = layout.replication();
     usize::from(replication.r.min(replication.w).get()).min(owners.len())
 }

@@ -39,7 +39,8 @@ pub(super) fn serve_pull<S: Storage>(
 ) {
     let RequestHeader { from, request, layout } = header;
     let result = context.check_layout(from, layout).and_then(|()| {
-        if context.routing().rings.fences_pulls(wanted.under) {
+        let rings = &context.routing().rings;
+        if rings.fences_pulls(wanted.under, rings.newest()) {
             context.check_reading(from, slice, wanted.under)?;
         }
         let is_needed = is_needed_under(context, slice, wanted.under);
