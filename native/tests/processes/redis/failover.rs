@@ -5,6 +5,17 @@ use super::{eventual, eventual_port, start, strong, strong_port};
 use crate::support::{Node, wait_until};
 
 #[test]
+fn a_lower_read_quorum_does_not_count_until_its_change_has_taken_effect() {
+    let mut cluster = start(3, &[]);
+    crate::cluster::under_load::wait_settled(&cluster.nodes.iter().collect::<Vec<_>>());
+    cluster.nodes[2].set_disk_stuck(true);
+    cluster.nodes[0].cli(&["layout", "apply", "--read-quorum", "1", "--write-quorum", "3", "--yes"]).expect("applied");
+    cluster.nodes.truncate(1);
+    let mut client = eventual(&cluster.nodes[0]);
+    wait_until("the quorum is lost", || client.run("CLUSTER INFO").contains("cluster_state:fail"));
+}
+
+#[test]
 fn a_node_without_a_quorum_rejects_commands_and_discovery_until_it_is_back() {
     let mut cluster = start(3, &[]);
     cluster.wait_voters();

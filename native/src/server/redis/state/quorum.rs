@@ -6,7 +6,9 @@ use std::sync::atomic::{AtomicU8, Ordering};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
+use quorate_core::hash::Slice;
 use quorate_core::id::NodeId;
+use quorate_core::layout::{Active, Rings};
 use quorate_core::membership::State;
 use quorate_core::transaction::{StrongKey, StrongQuery, StrongRequest};
 use quorate_redis::key::PREFIX;
@@ -50,11 +52,9 @@ impl Quorum {
     }
 
     async fn is_reachable(&self) -> Result<bool, NoResponse> {
-        let (nodes, owners) = self.reachable_nodes().await?;
+        let (nodes, rings) = self.reachable_nodes().await?;
         if self.port == Port::Eventual {
-            // With fewer nodes than the smaller of R and W, no command on eventual keys succeeds.
-            let replication = self.runtime.replication.newest().among(owners);
-            return Ok(owners > 0 && nodes.len() >= replication.r.min(replication.w).get().into());
+            return Ok(!rings.layout().is_empty() && Slice::all().any(|slice| can_serve(&rings, slice, nodes.len())));
         }
         let status = self.runtime.strong_status().await?;
         let voters = status.seats.iter().filter(|member| member.votes);
@@ -62,20 +62,20 @@ impl Quorum {
         Ok(can_elect || status.leader.is_some_and(|leader| nodes.contains(&leader)))
     }
 
-    /// Returns the reachable nodes, including this one, and the number of all owners.
-    async fn reachable_nodes(&self) -> Result<(BTreeSet<NodeId>, usize), NoResponse> {
+    /// Returns the reachable nodes, including this one, and the active layouts.
+    async fn reachable_nodes(&self) -> Result<(BTreeSet<NodeId>, Arc<Rings>), NoResponse> {
         let view = self.runtime.node(|node| {
             let alive = node.membership().members().filter(|known| known.member.state == State::Alive);
             let alive: BTreeSet<_> = alive.map(|known| known.member.node.clone()).collect();
-            (node.id().clone(), alive, node.rings().layout().len())
+            (node.id().clone(), alive, node.rings().clone())
         });
-        let (own, mut nodes, owners) = view.await?;
+        let (own, mut nodes, rings) = view.await?;
         // An isolated node needs minutes to suspect all members of a large cluster.
         if !nodes.iter().any(|node| self.runtime.is_connected(node)) {
             nodes.clear();
         }
         nodes.insert(own);
-        Ok((nodes, owners))
+        Ok((nodes, rings))
     }
 
     /// Sends a read, because a node outside the Raft group looks for the leader only while a request waits.
@@ -84,6 +84,13 @@ impl Quorum {
         let (runtime, query) = (self.runtime.clone(), StrongQuery::Read { keys, bytes_max: 0 });
         tokio::spawn(async move { runtime.strong(StrongRequest { query, timeout: None }).await });
     }
+}
+
+/// Returns true if this many nodes suffice for a read or a write of a slice. A write needs a quorum in each of its layouts.
+fn can_serve(rings: &Rings, slice: Slice, nodes: usize) -> bool {
+    let quorums = |active: &Active| active.replication().among(active.layout.len());
+    nodes >= quorums(rings.reading(slice)).r.get().into()
+        || rings.writing(slice).iter().all(|active| nodes >= quorums(active).w.get().into())
 }
 
 async fn monitor(quorum: Weak<Quorum>) {
@@ -97,7 +104,8 @@ async fn monitor(quorum: Weak<Quorum>) {
         }
         // A leader that is still reachable may have lost its majority.
         if quorum.port == Port::Strong
-            && (is_missing || quorum.reachable_nodes().await.is_ok_and(|(nodes, owners)| nodes.len() < owners))
+            && (is_missing
+                || quorum.reachable_nodes().await.is_ok_and(|(nodes, rings)| nodes.len() < rings.layout().len()))
         {
             quorum.look_for_leader();
         }
