@@ -91,13 +91,15 @@ pub struct Options {
     /// Name of the cluster; nodes with another cluster name are rejected [default: quorate]
     #[arg(long, value_name = "NAME")]
     pub cluster: Option<ClusterName>,
-    /// Number of replicas of each key, N, when a cluster is bootstrapped [default: 3]
+    /// Number of replicas of each key, N; the same on every node until `layout apply` changes it [default: 3]
     #[arg(long, value_name = "N")]
     pub replication_factor: Option<u8>,
-    /// Replicas that must respond to a read, R, when a cluster is bootstrapped [default: 2, or N if that is less]
+    /// Replicas that must respond to a read, R; the same on every node until `layout apply` changes it
+    /// [default: 2, or N if that is less]
     #[arg(long, value_name = "R")]
     pub read_quorum: Option<u8>,
-    /// Replicas that must durably store a write, W, when a cluster is bootstrapped [default: 2, or N if that is less]
+    /// Replicas that must durably store a write, W; the same on every node until `layout apply` changes it
+    /// [default: 2, or N if that is less]
     #[arg(long, value_name = "W")]
     pub write_quorum: Option<u8>,
     /// Placement of nodes on the hash ring, tokens:K or partitions:K; the same on every node [default: tokens:150]

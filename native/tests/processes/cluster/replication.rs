@@ -8,6 +8,7 @@ use std::thread::{self, JoinHandle};
 use serde_json::{Value, json};
 
 use super::under_load::wait_settled;
+use crate::storage::disks::Mount;
 use crate::support::http::{self, Response};
 use crate::support::{Cluster, Node, TIMEOUT, eventually, wait_until};
 
@@ -168,6 +169,25 @@ fn a_plan_shows_the_data_moved_and_what_becomes_weaker_and_a_rejected_change_cha
 }
 
 #[test]
+fn a_change_waits_for_an_owner_with_a_full_disk_and_names_it() {
+    let root = tempfile::tempdir().expect("a directory");
+    let Some(disk) = Mount::new(root.path().join("disk")) else { return };
+    let one_replica = ["--replication-factor", "1"];
+    let other = Node::started(root.path(), "other", &one_replica);
+    let mut full = Node::new(&disk.0, "full", &one_replica);
+    full.start_and_wait(&[other.address()]);
+    wait_settled(&[&other, &full]);
+    (0..40).for_each(|number| assert_eq!(other.write(&format!("key-{number}"), &json!(number)).status, 200));
+    disk.remount("size=150m");
+    change(&other, "apply", [2, 1, 2]).expect("it is applied");
+    wait_until("only it is awaited", || other.get("/api/v1/layout").json()["waits_for"] == json!(["full"]));
+    assert!(full.get("/status").json()["storage"]["keys"].as_u64() < Some(40));
+    disk.remount("size=1g");
+    wait_settled(&[&other, &full]);
+    assert_eq!(full.get("/status").json()["storage"]["keys"], json!(40));
+}
+
+#[test]
 fn after_a_change_the_layout_overrides_the_flags() {
     let mut cluster = Cluster::start(2, &["--replication-factor", "1"]);
     settle(&cluster);
@@ -186,6 +206,7 @@ fn after_a_change_the_layout_overrides_the_flags() {
         "--write-quorum 4",
     ]) {
         node.wait_log(flag);
+        assert_eq!(["k?r=4", "k?pr=4"].map(|path| node.read(path).status), [400, 400]);
         let read = node.read("k?r=3&pr=3").json();
         assert_eq!((&read["value"], numbers(&node.get("/api/v1/status").json())), (&json!(1), [3, 2, 2]), "{read}");
     }
