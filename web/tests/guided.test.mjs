@@ -150,7 +150,8 @@ describe("presenting", () => {
           [() => page.keyboard.press("PageDown"), "The answer is “No”."],
         ]) {
           await shows(page, 2);
-          const before = await drawing();
+          // The drawing follows the step by a frame.
+          const before = await page.locator("#sheet-about", { hasText: "2 of 3 replicas up to date, 1 of the 3 down" }).textContent();
           // There is no third choice.
           for (const key of ["PageDown", "3"]) await page.keyboard.press(key);
           await asks(page, 3);
