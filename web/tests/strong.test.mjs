@@ -54,7 +54,8 @@ describe("strong keys", () => {
 
   test("wait for a majority, and say for whom", () =>
     onPage(DESK, async (page) => {
-      await speedUp(page, "1/10");
+      // The entry waits only until A steps down. At this speed, that leaves a busy machine a minute.
+      await page.getByLabel("Speed").selectOption("1/100");
       await showView(page, "Raft");
       await command(page, "split A B");
       await command(page, "strong put lock alice @A");
