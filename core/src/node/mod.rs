@@ -159,6 +159,12 @@ impl<S: Storage> Node<S> {
         self.step_with(now, |node| node.on_input(input))
     }
 
+    /// Records that a shard holds objects, so that this node joins no other cluster. Call it before the first step: the
+    /// shard's own report may arrive after a seed's response.
+    pub const fn note_data(&mut self) {
+        self.joining.note_data();
+    }
+
     /// Like a [step](Self::step) with [`LayoutRequest::Changes`], for changes that may include the replication. The
     /// response is [`Output::LayoutChanged`].
     pub fn change_layout(&mut self, now: Time, token: Token, base: Option<u64>, set: ChangeSet) -> Outputs<'_, Output> {

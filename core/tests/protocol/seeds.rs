@@ -84,6 +84,22 @@ fn foreign_seeds_are_reported_and_make_only_the_smaller_cluster_unready() {
     assert_eq!(nodes.nodes["a"].foreign_seeds_warning(), None);
 }
 
+/// These nodes have no shards, so their reports never arrive.
+#[test]
+fn a_restarted_node_with_data_joins_no_other_cluster_before_its_shards_report() {
+    for (holds_data, clusters) in [(false, 1), (true, 2)] {
+        let mut nodes = Nodes::started(&[("a", &[]), ("b", &["a"])]);
+        restart(&mut nodes, "c", &[]);
+        nodes.run(SECONDS(3));
+        restart(&mut nodes, "c", &["a"]);
+        if holds_data {
+            nodes.nodes.get_mut("c").expect("it is running").note_data();
+        }
+        nodes.run(SECONDS(20));
+        assert_eq!(nodes.clusters().len(), clusters);
+    }
+}
+
 #[test]
 fn seeds_that_lose_their_disks_do_not_bootstrap_a_second_cluster() {
     for downtime in [0, 30] {

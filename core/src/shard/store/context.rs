@@ -78,7 +78,7 @@ pub(in crate::shard) struct Context<S> {
     pub(super) key_indexes: BySlice<KeyIndex>,
     /// Slices whose key indexes are incomplete.
     pub(super) unindexed: SortedSet<Slice>,
-    pub(super) holds_data: bool,
+    pub(in crate::shard) holds_data: bool,
     /// Corrupt objects with no readable replica on any other owner, each with its surviving versions.
     pub(super) lost: SortedMap<Key, SiblingSet>,
 }

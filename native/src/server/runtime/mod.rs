@@ -190,6 +190,9 @@ impl Runtime {
         let mut pulses = Vec::new();
         for (index, inputs) in (0_u32..).zip(shard_inputs) {
             let shard = Shard::start(clock.now(), shard_start(settings, &node, index), store.keys_only())?;
+            if shard.holds_data() {
+                node.note_data();
+            }
             let machine =
                 ShardMachine::new(shard, clock, Outbox::relayed(peers.clone()), control.clone(), event_sink.clone());
             pulses.extend(machine::spawn(format!("shard-{index}"), clock, store.clone(), machine, inputs)?);
