@@ -20,6 +20,7 @@ mod outbox;
 mod replication;
 pub(crate) mod restart;
 mod shard;
+mod startup;
 mod strong;
 mod syncer;
 mod wake;
@@ -42,13 +43,13 @@ use quorate_core::hash::{Position, Slice};
 use quorate_core::id::{Address, EventName, NodeId};
 use quorate_core::layout::{ChangeError, ChangeSet, LayoutId};
 use quorate_core::listing::{ListError, ListPage, ListRequest, SortedRequest};
-use quorate_core::node::{self, BroadcastSendError, JoinError, LayoutRequest, Node, StartError};
+use quorate_core::node::{BroadcastSendError, JoinError, LayoutRequest, Node, StartError};
 use quorate_core::prefetch::{POLL_INTERVAL, Prefetch};
 use quorate_core::raft::Index;
 use quorate_core::rng::Rng;
-use quorate_core::shard::{self as core_shard, Reply, Request, Shard};
+use quorate_core::shard::{Reply, Request, Shard};
 use quorate_core::storage::StorageError;
-use quorate_core::strong::{self as core_strong, Strong, StrongStatus};
+use quorate_core::strong::{Strong, StrongStatus};
 use quorate_core::time::Time;
 use quorate_core::transaction::{Execution, Snapshot, StrongError, StrongReply, StrongRequest};
 use quorate_core::view::RaftMemberView;
@@ -70,6 +71,7 @@ use self::liveness::Pulse;
 use self::machine::Inspection;
 use self::outbox::Outbox;
 use self::shard::ShardMachine;
+use self::startup::StateMachines;
 use self::strong::StrongMachine;
 #[doc(hidden)]
 pub use crate::aliases::server_runtime::*;
@@ -168,18 +170,7 @@ impl Runtime {
             secret,
             tls,
         };
-        let start = node::Start {
-            node: settings.node_id.clone(),
-            address: settings.advertise.clone(),
-            config: settings.core.clone(),
-            seeds: settings.seeds.clone(),
-            wall: clock.wall(),
-        };
-        let strong_rng = rng.fork();
-        let mut node = Node::start(clock.now(), start, store.clone(), rng)?;
-        if settings.discovery.is_some() || !settings.initial_nodes.is_empty() {
-            node.leave_bootstrap_to_runtime();
-        }
+        let loaded = StateMachines::load(settings, &store, clock, rng)?;
         let (control, control_inputs) = mpsc::channel(QUEUE_MAX);
         let (shards, shard_inputs): (Vec<_>, Vec<_>) = (0..settings.shards).map(|_| mpsc::channel(QUEUE_MAX)).unzip();
         let (strong, strong_inputs) = mpsc::channel(QUEUE_MAX);
@@ -188,25 +179,28 @@ impl Runtime {
         let inbox = Inbox::new(control.clone(), shards.clone(), strong.clone(), watch.clone(), clock);
         let peers = Peers::with_tokens(identity, inbox, tokens);
         let mut pulses = Vec::new();
-        for (index, inputs) in (0_u32..).zip(shard_inputs) {
-            let shard = Shard::start(clock.now(), shard_start(settings, &node, index), store.keys_only())?;
-            if shard.holds_data() {
-                node.note_data();
-            }
+        for (index, (shard, inputs)) in loaded.shards.into_iter().zip(shard_inputs).enumerate() {
             let machine =
                 ShardMachine::new(shard, clock, Outbox::relayed(peers.clone()), control.clone(), event_sink.clone());
             pulses.extend(machine::spawn(format!("shard-{index}"), clock, store.clone(), machine, inputs)?);
         }
-        let machine = Strong::start(clock.now(), strong_start(settings, &node), store.clone(), strong_rng)?;
         let (outbox, evaluators) = (Outbox::relayed(peers.clone()), Arc::new(Evaluators::new(strong.downgrade())));
-        let machine = StrongMachine::new(machine, outbox, control.clone(), evaluators.clone(), event_sink.clone());
+        let machine =
+            StrongMachine::new(loaded.strong, outbox, control.clone(), evaluators.clone(), event_sink.clone());
         pulses.extend(machine::spawn("strong".into(), clock, store.clone(), machine, strong_inputs)?);
         let (left_sender, left) = oneshot::channel();
         let (events, _) = broadcast::channel(EVENTS_WAITING_MAX);
         let discovery = Discovery::new(settings);
         let announcements = Announcements::new(shards.clone(), strong.clone());
-        let machine =
-            ControlMachine::new(node, peers.clone(), discovery, announcements, events.clone(), event_sink, left_sender);
+        let machine = ControlMachine::new(
+            loaded.node,
+            peers.clone(),
+            discovery,
+            announcements,
+            events.clone(),
+            event_sink,
+            left_sender,
+        );
         let (cluster_ids, replication) = (machine.cluster_ids.clone(), machine.replication.clone());
         pulses.extend(machine::spawn("control".into(), clock, store.clone(), machine, control_inputs)?);
         let (left, interval) = (Mutex::new(Some(left)), Interval::start(store.clone())?);
@@ -570,24 +564,6 @@ async fn inspect_once_loaded<T: Send + 'static>(
         }
         tokio::time::sleep(POLL_INTERVAL).await;
     }
-}
-
-fn shard_start(settings: &Settings, node: &Node<Store>, index: u32) -> core_shard::Start {
-    let shards = usize::from(settings.shards);
-    let own = |slice: &Slice| u32::try_from(shard_of(*slice, shards)) == Ok(index);
-    core_shard::Start {
-        node: settings.node_id.clone(),
-        actor: node.actor(),
-        boot: node.boot(),
-        index,
-        slices: Slice::all().filter(own).collect(),
-        config: settings.core.clone(),
-    }
-}
-
-fn strong_start(settings: &Settings, node: &Node<Store>) -> core_strong::Start {
-    let (actor, boot, config) = (node.actor(), node.boot(), settings.core.clone());
-    core_strong::Start { node: settings.node_id.clone(), actor, boot, config }
 }
 
 fn queue_len<T>(queue: &mpsc::Sender<T>) -> usize {
