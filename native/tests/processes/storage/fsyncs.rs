@@ -2,11 +2,10 @@
 
 use std::io::Read as _;
 use std::os::unix::net::UnixListener;
-use std::process::Command;
 use std::thread::{self, ScopedJoinHandle};
 use std::time::Duration;
 
-use crate::support::{Node, TIMEOUT, into_result, run, write_file};
+use crate::support::{Node, TIMEOUT, c_library};
 
 /// While the socket `$GATE` accepts connections, each fsync sends its file's path and waits for the connection to close.
 const GATE: &str = r#"
@@ -70,8 +69,7 @@ fn read_during_fsyncs(node: &Node, gate: UnixListener) -> String {
 #[test]
 fn reads_are_served_during_every_fsync() {
     let root = tempfile::tempdir().expect("a directory");
-    let (source, library) = (write_file(&root, "gate.c", GATE), root.path().join("gate.so"));
-    into_result(run(Command::new("cc").args(["-shared", "-fPIC", &source, "-o"]).arg(&library))).expect("compiles");
+    let library = c_library(&root, GATE);
     for (storage, durability) in [("lsm", "sync"), ("lsm", "os"), ("btree", "interval:100ms")] {
         let name = format!("{storage}-{}", durability.replace(':', "-"));
         let flags = ["--storage", storage, "--durability", durability, "--shards=1"];

@@ -432,6 +432,14 @@ pub(crate) fn write_file(root: &TempDir, name: &str, text: &str) -> String {
     path.to_str().expect("text").to_owned()
 }
 
+/// Compiles C source to a library for `LD_PRELOAD` in a test's directory, and returns its path.
+#[cfg(all(target_os = "linux", target_env = "gnu"))]
+pub(crate) fn c_library(root: &TempDir, source: &str) -> PathBuf {
+    let (source, library) = (write_file(root, "library.c", source), root.path().join("library.so"));
+    into_result(run(Command::new("cc").args(["-shared", "-fPIC", &source, "-o"]).arg(&library))).expect("compiles");
+    library
+}
+
 /// Polls a condition until it holds. Panics after the default timeout.
 #[track_caller]
 pub(crate) fn wait_until(what: &str, mut condition: impl FnMut() -> bool) {

@@ -1,0 +1,41 @@
+//! A node's threads start in any order. A preloaded library holds the shards until the test releases them.
+
+use std::fs;
+
+use serde_json::json;
+
+use crate::support::{Cluster, c_library, wait_until, write_file};
+
+const KEY: &str = "/api/v1/data/key";
+
+/// A thread names itself first. Those of the shards then wait while the file `$GATE` exists.
+const GATE: &str = r#"
+#include <pthread.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+int pthread_setname_np(pthread_t thread, const char *name) {
+    while (!strncmp(name, "shard-", 6) && !access(getenv("GATE"), F_OK)) usleep(1000);
+    return 0;
+}
+"#;
+
+#[test]
+fn a_restarted_node_with_data_joins_no_other_cluster() {
+    let root = tempfile::tempdir().expect("a directory");
+    let library = c_library(&root, GATE);
+    let cluster = Cluster::settled(2);
+    let mut single = cluster.node("single", &[]);
+    single.start_and_wait(&[]);
+    assert_eq!(single.write("key", &json!(1)).status, 200);
+    single.terminate();
+
+    let (mut command, gate) = (single.command(&cluster.addresses()), write_file(&root, "gate", ""));
+    command.env("LD_PRELOAD", &library).env("GATE", &gate);
+    single.spawn(command);
+    single.wait_log("two clusters with data cannot be merged");
+    fs::remove_file(gate).expect("the test wrote it");
+
+    wait_until("the key is served", || single.get(KEY).status == 200);
+    assert_eq!(cluster.nodes[0].get(KEY).status, 404);
+}
