@@ -165,6 +165,20 @@ test("the layers of a drawing are chosen from a menu, until another view is show
     assert.equal(await layer.isChecked(), isDefault);
   }));
 
+test("Esc and / move the focus before the next key arrives, however busy the page is", () =>
+  onPage(PROJECTOR, async (page) => {
+    await page.keyboard.press("/");
+    await page.locator("#command-line:focus").waitFor();
+    // Nothing renders during one script, as on a busy page.
+    const focused = await page.evaluate(() =>
+      ["Escape", "/", "Escape"].map((key) => {
+        document.activeElement.dispatchEvent(new KeyboardEvent("keydown", { key, bubbles: true, cancelable: true }));
+        return document.activeElement.id;
+      }),
+    );
+    assert.deepEqual(focused, ["", "command-line", ""]);
+  }));
+
 test("the header and the palette lead to the rest of the site", () =>
   onPage(
     PROJECTOR,

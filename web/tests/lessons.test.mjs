@@ -276,11 +276,7 @@ describe("a learner", () => {
       for (const key of [" ", "p"]) await page.keyboard.press(key);
       await page.locator(".scrubber .fault").waitFor({ state: "attached" });
       for (const [client, asked, at, outcome] of [["alice", "put cart eggs", "A", "ok"], ["bob", "get cart", "D", "milk"]]) {
-        // The key before may still move the focus.
-        await page.evaluate(() => new Promise((resolve) => requestAnimationFrame(() => requestAnimationFrame(resolve))));
-        const hasFocus = () => page.locator("#command-line:focus").waitFor({ timeout: 5_000 }).then(() => true, () => false);
         await page.keyboard.press("/");
-        if (!(await hasFocus())) await page.keyboard.press("/");
         await page.locator("#command-line:focus").waitFor();
         await page.keyboard.type(`${client}: ${asked} @${at}`);
         await page.keyboard.press("Enter");

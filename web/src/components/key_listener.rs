@@ -7,7 +7,7 @@ use web_sys::{Element, KeyboardEvent};
 
 use crate::components::menu;
 use crate::components::shortcuts::{self, Focus, Held, Shortcut};
-use crate::platform::browser::is_present;
+use crate::platform::browser::{blur_field, is_present, try_focus};
 
 /// Returns a listener that calls `then` with the shortcut of each key press, until it is dropped. An element that
 /// handles a key itself must prevent the default in its callback. Doing so in a component message may be too late,
@@ -22,11 +22,25 @@ pub(crate) fn on_shortcut_if(is_used: fn(Shortcut) -> bool, then: impl Fn(Shortc
     EventListener::new_with_options(&document(), "keydown", options, move |event| {
         if let Some(shortcut) = event.dyn_ref::<KeyboardEvent>().and_then(shortcut_of).filter(|it| is_used(*it)) {
             event.prevent_default();
-            if shortcut != Shortcut::Escape || !menu::close(true) {
+            if !move_focus(shortcut) {
                 then(shortcut);
             }
         }
     })
+}
+
+/// Moves the focus, and returns true if that completes the shortcut. The focus decides whether the next key is text or
+/// a shortcut, so this cannot wait for a component message, which a busy page postpones.
+fn move_focus(shortcut: Shortcut) -> bool {
+    match shortcut {
+        Shortcut::Escape if menu::close(true) => true,
+        Shortcut::Escape => {
+            blur_field();
+            false
+        }
+        Shortcut::Console => try_focus("input[aria-keyshortcuts='/']"),
+        _ => false,
+    }
 }
 
 /// Returns the shortcut of a key press, or `None` while a dialog is open and receives all keys.

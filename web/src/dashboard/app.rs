@@ -26,7 +26,7 @@ use crate::components::panes::{Pane, Panes};
 use crate::components::shortcuts::Shortcut;
 use crate::model::live::cluster::Cluster;
 use crate::model::{Model, Selection, Snapshot, StageView};
-use crate::platform::browser::{after, blur_field, focus_on, now_ms, toggle_theme, zone_ms};
+use crate::platform::browser::{after, focus_on, now_ms, toggle_theme, zone_ms};
 use crate::views::common::msg::{Dispatch, ViewMsg};
 use crate::views::merkle;
 
@@ -365,7 +365,6 @@ impl Dashboard {
             }
             Shortcut::Escape => {
                 self.panes.dismiss(Pane::Inspector);
-                blur_field();
                 self.remark = None;
                 self.handle_view_message(ViewMsg::Select(Selection::Nothing));
             }

@@ -98,7 +98,8 @@ pub fn focus_on(selector: &'static str) {
     attempt(selector, 0);
 }
 
-fn try_focus(selector: &str) -> bool {
+/// Focuses an element, and returns false if it is absent or hidden.
+pub(crate) fn try_focus(selector: &str) -> bool {
     let found = document().query_selector(selector).ok().flatten();
     let Some(element) = found.and_then(|element| element.dyn_into::<HtmlElement>().ok()) else { return false };
     drop(element.focus());

@@ -16,7 +16,7 @@ use crate::components::shortcuts::Shortcut;
 use crate::model::fault_tools::Tool;
 use crate::model::pacing::Request;
 use crate::model::{Selection, StageView};
-use crate::platform::browser::{blur_field, focus_on, follow_fragment, toggle_theme};
+use crate::platform::browser::{focus_on, follow_fragment, toggle_theme};
 use crate::playground::export;
 use crate::playground::lesson::course::Course;
 use crate::playground::msg::Dialog;
@@ -169,7 +169,6 @@ impl App {
             }
             Shortcut::Escape => {
                 self.panes.dismiss(Pane::Inspector);
-                blur_field();
                 self.model.borrow_mut().marked.clear();
                 self.select(Selection::Nothing);
             }

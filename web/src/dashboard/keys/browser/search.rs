@@ -87,7 +87,7 @@ impl Component for Search {
             <form class="key-search" role="search" {onsubmit}>
                 <input id="key-prefix" class="mono" aria-label="Prefix or exact name" placeholder="Prefix or exact name"
                     value={self.typed.clone()} {oninput} {onkeydown} autocomplete="off" autocapitalize="off"
-                    spellcheck="false" />
+                    spellcheck="false" aria-keyshortcuts="/" />
                 <button class="button quiet" disabled={self.typed.is_empty()}
                     title="Open the key with exactly this name">
                     {"Open"}

@@ -208,7 +208,7 @@ impl Console {
                 <label for="command-line" class="who">{&self.client}</label>
                 <input id="command-line" value={self.line.clone()} {oninput} {onkeydown} placeholder="put cart milk"
                     autocomplete="off" autocapitalize="off" spellcheck="false" aria-describedby="console-error"
-                    aria-invalid={self.error.is_some().to_string()} />
+                    aria-invalid={self.error.is_some().to_string()} aria-keyshortcuts="/" />
                 <button class="send" aria-label="Send the command" title="Send (Enter)">{"↵"}</button>
             </form>
         }
