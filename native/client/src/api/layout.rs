@@ -187,7 +187,7 @@ pub struct PlanDetails {
     /// N, R and W after the changes; absent if they stay the same.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub replication: Option<LayoutReplication>,
-    /// The guarantees that the changes weaken, one sentence each.
+    /// The guarantees that the changes weaken, and the full disks that would stall them.
     #[serde(default)]
     pub warnings: Vec<String>,
 }

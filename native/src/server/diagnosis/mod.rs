@@ -1,6 +1,7 @@
 //! The node's readiness, warnings and member list. The routes, the metrics, the log, systemd and the dashboard all
 //! take them from here, so they agree.
 
+pub(crate) mod quorum;
 pub(crate) mod roster;
 mod settings;
 
@@ -23,8 +24,10 @@ const AWAITS_READMISSION: &str = "it is waiting for a majority of the owners to 
 
 /// Returns why the node is not ready, or `None` if it serves requests and the next node may be stopped.
 pub(crate) async fn not_ready(runtime: &Runtime) -> Result<Option<String>, NoResponse> {
-    let of_node =
-        |node: &Node<Store>| node.not_ready().or_else(|| node.awaits_readmission().then(|| AWAITS_READMISSION.into()));
+    let of_node = |node: &Node<Store>| {
+        let readmission = || node.awaits_readmission().then(|| AWAITS_READMISSION.into());
+        node.not_ready().or_else(readmission).or_else(|| quorum::missing(node))
+    };
     match runtime.node(of_node).await? {
         None => Ok(runtime.inspect_strong(Strong::not_ready).await?.map(String::from)),
         reason => Ok(reason),

@@ -179,12 +179,33 @@ fn a_change_waits_for_an_owner_with_a_full_disk_and_names_it() {
     wait_settled(&[&other, &full]);
     (0..40).for_each(|number| assert_eq!(other.write(&format!("key-{number}"), &json!(number)).status, 200));
     disk.remount("size=150m");
+    let plan = || change(&other, "plan", [2, 1, 2]).expect("a plan");
+    wait_until("the plan warns", || plan().contains("warning: The disk of full is full"));
+    assert!(!plan().contains("disk of other"));
     change(&other, "apply", [2, 1, 2]).expect("it is applied");
     wait_until("only it is awaited", || other.get("/api/v1/layout").json()["waits_for"] == json!(["full"]));
     assert!(full.get("/status").json()["storage"]["keys"].as_u64() < Some(40));
     disk.remount("size=1g");
     wait_settled(&[&other, &full]);
     assert_eq!(full.get("/status").json()["storage"]["keys"], json!(40));
+}
+
+#[test]
+fn nodes_are_not_ready_while_writes_need_a_removed_owner() {
+    let mut cluster = Cluster::start(3, &["--read-quorum", "1", "--write-quorum", "3"]);
+    settle(&cluster);
+    cluster.nodes[2].kill();
+    let node = &cluster.nodes[0];
+    wait_until("it misses the owner", || node.get("/ready").status == 503);
+    node.cli(&["layout", "apply", "--remove", "node-3", "--yes"]).expect("it is removed");
+    // Writes resume 30 s after the owner's death, and then stay available.
+    let status = node.get("/api/v1/status").json();
+    let claims = [&status["ready"], &status["replication"]["quorum_available"]].map(|claim| claim == true);
+    assert!(claims == [false; 2] || node.write("key", &json!(1)).status == 200, "{status}");
+    // This only shortens the wait, and is rejected if that is over already.
+    drop(node.cli(&["layout", "force", "node-3", "--yes"]));
+    node.wait_ready();
+    wait_until("writes resume", || node.write("key", &json!(2)).status == 200);
 }
 
 #[test]

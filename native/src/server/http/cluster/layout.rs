@@ -91,6 +91,7 @@ fn version_of(id: LayoutId) -> LayoutVersionResponse {
 
 /// Previews the data movement that changes would cause, without applying them.
 pub(crate) async fn plan(State(app): State<Arc<App>>, request: Request) -> Result<Response, ApiError> {
+    let token = authorization(request.headers());
     let body: ChangesBody = app.read_json(request, BODY_BYTES_MAX).await?;
     let (layout, plan, layout_snapshot, [before, after]) = app
         .runtime
@@ -113,6 +114,7 @@ pub(crate) async fn plan(State(app): State<Arc<App>>, request: Request) -> Resul
     if before.0 != after.0 {
         details.replication = Some(numbers(after.0));
         details.plan.note += "; owners also compare the ranges that they keep, and copy what they lack";
+        details.warnings.extend(plan_warnings::full_disks(&app, layout, token.as_deref()).await?);
     }
     Ok(response::json(&details))
 }

@@ -1,6 +1,16 @@
-//! What a change of the replication weakens, in sentences for the plan.
+//! What a change of the replication weakens and what would stall it, in sentences for the plan.
 
+use futures_util::future::join_all;
+use quorate_client::api::StatusResponse;
 use quorate_core::config::Replication;
+use quorate_core::layout::Layout;
+use quorate_core::membership::Member;
+use quorate_core::node::Node;
+use quorate_core::storage::Storage as _;
+
+use crate::server::http::App;
+use crate::server::http::common::error::ApiError;
+use crate::server::storage::Store;
 
 /// Describes what is weaker `after` a change than `before`. Each has the number of owners of its layout.
 pub(super) fn warnings(before: (Replication, usize), after: (Replication, usize)) -> Vec<String> {
@@ -33,6 +43,28 @@ pub(super) fn warnings(before: (Replication, usize), after: (Replication, usize)
         capped,
     ];
     sentences.into_iter().flatten().collect()
+}
+
+/// Describes each owner of the planned layout that reports a full disk.
+pub(super) async fn full_disks(app: &App, planned: Layout, token: Option<&str>) -> Result<Vec<String>, ApiError> {
+    let live_owners = move |node: &Node<Store>| -> Vec<Member> {
+        let members = planned.owners().filter_map(|owner| node.membership().member(owner));
+        members.map(|known| &*known.member).filter(|member| member.state.is_present()).cloned().collect()
+    };
+    let checks = app.runtime.node(live_owners).await?.into_iter().map(|Member { node, address, .. }| async move {
+        let is_full = if node == app.settings.node_id {
+            !app.runtime.store().has_room()
+        } else {
+            app.query_member::<StatusResponse>(&address, "/api/v1/status", token).await.ok()?.0.storage.full?
+        };
+        is_full.then(|| {
+            format!(
+                "The disk of {node} is full: the change stalls until it has free space or is removed. Meanwhile writes \
+                 need the larger write quorum, even after a revert, and fail if that needs {node}."
+            )
+        })
+    });
+    Ok(join_all(checks).await.into_iter().flatten().collect())
 }
 
 #[cfg(test)]

@@ -26,7 +26,7 @@ use quorate_core::view::{AntiEntropyView, TombstoneGcView};
 
 use super::rebalancing;
 use crate::epoch;
-use crate::server::diagnosis::{self, roster};
+use crate::server::diagnosis::{self, quorum, roster};
 use crate::server::http::common::convert::{percent, strings};
 use crate::server::http::common::error::ApiError;
 use crate::server::http::common::query::Query;
@@ -54,16 +54,15 @@ pub(crate) async fn status_of(app: &App) -> Result<WithWarnings<StatusResponse>,
 }
 
 async fn status_fields(app: &App) -> Result<StatusResponse, ApiError> {
-    let (id, counts, rings, quorum) = app
+    let (id, counts, rings, has_quorum) = app
         .runtime
-        .node(|node| (node.cluster(), roster::counts(node), node.rings().clone(), live_owners(node)))
+        .node(|node| (node.cluster(), roster::counts(node), node.rings().clone(), quorum::missing(node).is_none()))
         .await?;
     let not_ready = diagnosis::not_ready(&app.runtime).await?;
     let handed_over = app.runtime.node(Node::slices_handed_over).await?;
     let coordinated = app.runtime.shards(Shard::requests_in_flight).await?.into_iter().sum();
-    let (replication, most) = (rings.replication(), rings.replication_max());
+    let replication = rings.replication();
     let (n, r, w) = (replication.n.get(), replication.r.get(), replication.w.get());
-    let needed = usize::from(most.r.max(most.w).get()).min(rings.layout().len());
     let [sent, dropped, received, malformed] = app.runtime.message_counts();
     let store = app.runtime.store();
     let corrupt_at = app.history().corrupt_at();
@@ -86,7 +85,7 @@ async fn status_fields(app: &App) -> Result<StatusResponse, ApiError> {
             suspected: counts.suspect,
             dead: counts.dead,
         },
-        replication: ReplicationStatus { n, r, w, quorum_available: id.is_some() && quorum >= needed },
+        replication: ReplicationStatus { n, r, w, quorum_available: id.is_some() && has_quorum },
         affected: app.served().await?.affected_keys(),
         under_replicated: Some(app.under_replicated().await?),
         unreachable: Some(app.runtime.node(unreachable_members).await?),
@@ -164,13 +163,6 @@ async fn hints(app: &App) -> Result<HintCounts, ApiError> {
 fn unreachable_members(node: &Node<Store>) -> Vec<String> {
     let members = roster::members(node).map(|known| known.member);
     members.filter(|member| member.state != MemberState::Alive).map(|member| member.node.to_string()).collect()
-}
-
-/// Counts the owners that are not known to be dead or to have left.
-fn live_owners(node: &Node<Store>) -> usize {
-    let is_alive =
-        |owner: &NodeId| node.membership().member(owner).is_some_and(|known| known.member.state.is_present());
-    node.rings().layout().owners().filter(|owner| is_alive(owner)).count()
 }
 
 /// Returns the ring, and the preference list of a key if one is given.
