@@ -69,6 +69,8 @@ export async function open(browser, { defaultPanes = false, ...options } = {}) {
   page.setDefaultTimeout(PATIENCE_MS);
   const problems = [];
   page.on("console", (message) => {
+    // Chromium gives this warning by the clock, so any page gets it on a busy machine.
+    if (message.text().includes("was preloaded using link preload but not used within a few seconds")) return;
     if (["error", "warning"].includes(message.type())) problems.push(`console ${message.type()}: ${message.text()}`);
   });
   page.on("pageerror", (error) => problems.push(`uncaught: ${error.stack ?? error}`));
