@@ -11,6 +11,7 @@ use crate::id::{ActorId, Key};
 use crate::limits;
 use crate::node::FromShard;
 use crate::planted::planted;
+use crate::sorted::SortedSet;
 use crate::storage::{Batch, Storage, StorageError};
 
 impl<S: Storage> Context<S> {
@@ -154,15 +155,19 @@ impl<S: Storage> Context<S> {
     /// no run to a counter. The record follows those writes in the log, and the next lease overwrites it.
     pub(in crate::shard) fn close_leases(&mut self) {
         self.notice_unstored();
-        self.distrust_incomplete_slices();
-        for key in self.proposed.keys() {
-            self.issuers.get_mut(Position::of(key).slice()).into_iter().for_each(Issuer::forgot);
-        }
+        let doubtful = self.incomplete.keys().chain(self.proposed.keys());
+        let doubtful: SortedSet<Slice> = doubtful.map(|key| Position::of(key).slice()).collect();
         let mut batch = Batch::default();
         for (slice, issuer) in self.issuers.iter_mut() {
             let upto = self.leasing.get(&slice).copied().unwrap_or_default().max(issuer.leased());
             if upto > 0 {
-                rows::put_closed_lease(&mut batch, slice, self.start.actor, upto, issuer.close(upto));
+                // Only the record must doubt a whole slice. This process may still write, and knows the keys.
+                let mut recorded = issuer.clone();
+                if doubtful.contains(&slice) {
+                    recorded.forgot();
+                }
+                issuer.close(upto);
+                rows::put_closed_lease(&mut batch, slice, self.start.actor, upto, recorded.close(upto));
             }
         }
         // After a failure, which is already traced, the next start counts as one after a crash.
