@@ -266,9 +266,12 @@ impl Oracle {
         let (UnkeyedWrite { requests: 1, dots, .. }, true) = (&*write, write.dots.len() > 1) else { return None };
         let first = history.minted.get(&dots[0])?.number;
         let is_newer = |(other, minted): &(&Dot, &Arc<Minted>)| minted.number > first && !dots.contains(other);
-        let mut newer = history.minted.iter().filter(is_newer).map(|(other, _)| *other);
-        // A proposal that was widened may supersede writes that are newer than its dot.
-        let replaced = newer.find(|other| history.is_past(*other, dot) && !history.is_past(*other, dots[0]))?;
+        let newer = history.minted.iter().filter(is_newer).map(|(other, _)| *other);
+        // A proposal that was widened may supersede writes that are newer than its dot. A second dot also covers what
+        // other writes had superseded by then, which has no effect.
+        let was_live =
+            |other: &Dot| !history.minted.keys().any(|by| !dots[1..].contains(by) && history.is_past(*other, *by));
+        let replaced = newer.filter(|other| history.is_past(*other, dot)).find(was_live)?;
         let detail = format!("its only request already got {}, and now it supersedes the newer {replaced}", dots[0]);
         Some(violation(Invariant::OneEffect, now, key, dot, &detail))
     }

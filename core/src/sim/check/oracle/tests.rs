@@ -83,6 +83,19 @@ fn a_request_that_was_sent_once_supersedes_nothing_newer_under_a_second_dot() {
 }
 
 #[test]
+fn a_second_dot_may_cover_a_newer_write_only_if_it_was_superseded_already() {
+    for (replaces, expected) in [(&[1, 2][..], None), (&[1, 2, 3], Some(Invariant::OneEffect))] {
+        let (mut fixture, sent) = (Fixture::new(), value(1));
+        fixture.oracle.request(Time::ZERO, &fixture.key, Some(&sent), 1);
+        let mut fixture = fixture.write(1, &[]);
+        assert_eq!(fixture.oracle.check_effect(Time::ZERO, &fixture.key, dot(1), Some(&sent)), None);
+        let mut fixture = fixture.write(2, &[]).write(3, &[2]).write(4, replaces);
+        let found = fixture.oracle.check_effect(Time::ZERO, &fixture.key, dot(4), Some(&sent));
+        assert_eq!(found.map(|violation| violation.invariant), expected, "{replaces:?}");
+    }
+}
+
+#[test]
 fn a_store_that_has_every_write_of_its_actor_has_one_dot_range() {
     let fixture = Fixture::new().write(1, &[]).write(3, &[1]);
     let check = |known: &[u64]| {
