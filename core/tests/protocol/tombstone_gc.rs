@@ -15,12 +15,16 @@ use crate::support::{blind_put, key, request_as, run, send, wait_within};
 
 /// Returns a cluster that runs GC every second, on tombstones older than two seconds.
 fn world(nodes: u8) -> World {
+    world_with_anti_entropy(nodes, SECONDS(1))
+}
+
+fn world_with_anti_entropy(nodes: u8, exchange_interval: Duration) -> World {
     let repair = Repair {
         collect_interval: SECONDS(1),
         collect_after: SECONDS(2),
         request_memory: SECONDS(2),
         hint_interval: Duration::from_millis(100),
-        exchange_interval: SECONDS(1),
+        exchange_interval,
         ..Repair::default()
     };
     let mut world = World::new(&Setting { nodes, repair, ..Setting::default() });
@@ -106,6 +110,25 @@ fn gc_keeps_recent_tombstones_and_live_values() {
     wait_within(&mut world, SECONDS(20), "collected", |world| is_collected(world, "gone"));
     assert_eq!(held(&world, "kept").len(), 3);
     assert_eq!(get(&mut world, &node("C"), "kept"), ["milk"]);
+}
+
+/// Otherwise the owners would collect at different times, and repair each other meanwhile.
+#[test]
+fn a_lost_announcement_is_repeated_to_all_members_once_one_needs_it() {
+    let mut world = world_with_anti_entropy(5, SECONDS(3_600));
+    delete(&mut world, &node("A"), "cart");
+    let raised = |world: &mut World, step| -> Vec<NodeId> {
+        run(world, step);
+        let events = world.take_events().into_iter();
+        events.filter(|event| matches!(event.kind, EventKind::FloorRaised { .. })).map(|event| event.node).collect()
+    };
+    let first = |world: &mut World| (0..100_000).find_map(|_| raised(world, Duration::from_micros(100)).pop());
+    let leader = first(&mut world).expect("the watermark is raised");
+    world.apply(&Action::Partition { groups: vec![vec![leader]] });
+    assert_eq!(raised(&mut world, Duration::from_millis(100)), []);
+    world.apply(&Action::Heal);
+    first(&mut world).expect("an owner requests the watermark");
+    assert_eq!(raised(&mut world, Duration::from_millis(100)).len(), 3);
 }
 
 /// A member that is down may hold a hint, a replica or an unsent message with the old value.

@@ -89,7 +89,7 @@ use crate::shard::replica::RequestHeader;
 use crate::shard::store::Context;
 use crate::shard::task::Task;
 use crate::sorted::{SortedMap, SortedSet};
-use crate::storage::Storage;
+use crate::storage::{Seq, Storage};
 use crate::time::{Time, WallTime};
 
 /// The minimum and maximum interval between attempts.
@@ -166,9 +166,14 @@ impl Round {
     }
 }
 
-/// The agreements that this node leads, by slice.
+/// The agreements that this node leads.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Agreements(SortedMap<Slice, Round>);
+pub(super) struct Agreements {
+    rounds: SortedMap<Slice, Round>,
+    /// The slices whose last announcement was repeated. Once is the limit, because every store with a backlog of
+    /// tombstones keeps requesting the watermark that it has.
+    repeated: SortedSet<Slice>,
+}
 
 impl Agreements {
     /// Starts a round for a store that holds old tombstones, unless the watermark is already high enough or a round is
@@ -185,11 +190,14 @@ impl Agreements {
             return;
         }
         if context.watermark(slice).descends(&upto) && context.horizon_below(slice, &upto) >= horizon {
-            // The sender missed the announcement. The local sweep may have been interrupted too.
+            // The sender missed the announcement. After a crash of this node all did, and the local sweep was lost too.
             context.queue_task(Task::Sweep(slice));
+            if self.repeated.insert(slice) {
+                announce(context, slice, context.pending_marks(slice), from);
+            }
             return context.agreed(slice).into_iter().for_each(|agreed| context.post(from, slice, agreed));
         }
-        if self.0.contains_key(&slice) {
+        if self.rounds.contains_key(&slice) {
             return;
         }
         let mut below = context.watermark(slice);
@@ -209,12 +217,12 @@ impl Agreements {
             agreed: BTreeSet::new(),
             due: context.effects.now,
         };
-        self.0.insert(slice, round);
+        self.rounds.insert(slice, round);
     }
 
     /// Queries the nodes that have not responded yet.
     fn drive<S: Storage>(&mut self, context: &mut Context<S>, slice: Slice) {
-        let Some(mut round) = self.0.remove(&slice) else { return };
+        let Some(mut round) = self.rounds.remove(&slice) else { return };
         let Some(routing) = context.routing.clone() else { return };
         if round.layout != routing.rings.id || !context.may_collect(slice) {
             return context.waiting.unblock(slice);
@@ -224,7 +232,7 @@ impl Agreements {
         if let Some(down) = members.iter().find(|node| routing.down.contains(*node)) {
             context.waiting.block(slice, round.since, down);
             round.due = context.effects.now + interval.max(RETRY.0);
-            self.0.insert(slice, round);
+            self.rounds.insert(slice, round);
             return;
         }
         round.due = context.effects.now + (interval / 8).clamp(RETRY.0, RETRY.1);
@@ -246,7 +254,7 @@ impl Agreements {
             context.waiting.block(slice, round.since, silent);
         }
         let (stage, request, layout, upto) = (round.stage, round.request, round.layout, round.upto.clone());
-        self.0.insert(slice, round);
+        self.rounds.insert(slice, round);
         for node in targets {
             let upto = upto.clone();
             let message = match stage {
@@ -259,7 +267,7 @@ impl Agreements {
 
     /// Returns the round that a response belongs to.
     fn round_of(&mut self, slice: Slice, request: RequestId, stage: Stage) -> Option<&mut Round> {
-        self.0.get_mut(&slice).filter(|round| round.request == request && round.stage == stage)
+        self.rounds.get_mut(&slice).filter(|round| round.request == request && round.stage == stage)
     }
 
     fn on_sealed<S: Storage>(
@@ -289,7 +297,7 @@ impl Agreements {
         }
         if done {
             // Another leader finished first.
-            self.0.remove(&slice);
+            self.rounds.remove(&slice);
             context.waiting.unblock(slice);
         } else {
             self.compare_if_sealed(context, slice);
@@ -297,7 +305,7 @@ impl Agreements {
     }
 
     fn compare_if_sealed<S: Storage>(&mut self, context: &mut Context<S>, slice: Slice) {
-        let (Some(routing), Some(round)) = (&context.routing, self.0.get_mut(&slice)) else { return };
+        let (Some(routing), Some(round)) = (&context.routing, self.rounds.get_mut(&slice)) else { return };
         if routing.rings.layout().owners().all(|node| round.sealed.contains(node)) {
             (round.stage, round.request, round.due) =
                 (Stage::Comparing, context.next_request_id(), context.effects.now);
@@ -337,7 +345,7 @@ impl Agreements {
     /// Raises the local watermark, since all owners have seen everything below the bound, and the horizon, which all
     /// clocks have passed. Announces both to the other members once they are durable.
     fn raise<S: Storage>(&mut self, context: &mut Context<S>, slice: Slice) {
-        let (Some(routing), Some(round)) = (context.routing.clone(), self.0.remove(&slice)) else { return };
+        let (Some(routing), Some(round)) = (context.routing.clone(), self.rounds.remove(&slice)) else { return };
         context.waiting.unblock(slice);
         let watermark = context.adopt_watermark(slice, &round.upto);
         let earliest = round.earliest.filter(|_| context.supports_expiry() && context.is_clock_steady());
@@ -348,16 +356,23 @@ impl Agreements {
             }
             context.adopt_horizon(slice, &round.below, horizon)
         });
-        let Some(seq) = watermark.max(horizon) else { return };
-        let mut agreed = context.agreed(slice);
-        // Do not announce a future horizon from clocks that were ahead: it would trigger a rescan of every key with a
-        // TTL.
-        let now = context.wall_now();
-        agreed.retain(|message| !matches!(message, TombstoneGcMessage::RaisedTo { horizon, .. } if *horizon > now));
-        for node in routing.rings.layout().owners().filter(|node| **node != routing.me) {
-            for message in &agreed {
-                context.send_after(Some(seq), node.clone(), slice, ShardMessage::Collection(message.clone()));
-            }
+        if let Some(seq) = watermark.max(horizon) {
+            self.repeated.remove(&slice);
+            announce(context, slice, Some(seq), &routing.me);
+        }
+    }
+}
+
+/// Sends a slice's watermark and horizons to the other members, except one, once the batch `after` is durable.
+fn announce<S: Storage>(context: &mut Context<S>, slice: Slice, after: Option<Seq>, except: &NodeId) {
+    let Some(routing) = context.routing.clone() else { return };
+    let mut agreed = context.agreed(slice);
+    // Do not announce a future horizon from clocks that were ahead: it would trigger a rescan of every key with a TTL.
+    let now = context.wall_now();
+    agreed.retain(|message| !matches!(message, TombstoneGcMessage::RaisedTo { horizon, .. } if *horizon > now));
+    for node in routing.rings.layout().owners().filter(|node| **node != routing.me && *node != except) {
+        for message in &agreed {
+            context.send_after(after, node.clone(), slice, ShardMessage::Collection(message.clone()));
         }
     }
 }
@@ -386,12 +401,12 @@ impl Job for Agreements {
     }
 
     fn due<S: Storage>(&self, context: &Context<S>) -> Option<Time> {
-        self.0.values().map(|round| round.due).min().filter(|_| context.routing.is_some())
+        self.rounds.values().map(|round| round.due).min().filter(|_| context.routing.is_some())
     }
 
     fn on_time<S: Storage>(&mut self, context: &mut Context<S>) {
         let now = context.effects.now;
-        let due = self.0.iter().filter(|(_, round)| round.due <= now && context.routing.is_some());
+        let due = self.rounds.iter().filter(|(_, round)| round.due <= now && context.routing.is_some());
         let due: Vec<Slice> = due.map(|(slice, _)| *slice).collect();
         due.into_iter().for_each(|slice| self.drive(context, slice));
     }
@@ -434,7 +449,7 @@ impl Job for Agreements {
 
     fn on_task<S: Storage>(&mut self, _: &mut Context<S>, task: &Task) {
         if matches!(task, Task::Entered) {
-            self.0.clear();
+            *self = Self::default();
         }
     }
 }

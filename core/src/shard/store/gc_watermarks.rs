@@ -93,6 +93,11 @@ impl<S: Storage> Context<S> {
         Ok(seq)
     }
 
+    /// Returns the batch that changed a slice's seal or watermark, unless it is durable.
+    pub(in crate::shard) fn pending_marks(&self, slice: Slice) -> Option<Seq> {
+        self.barrier.pending_seq(RowHash::of(&rows::marks_key(slice)))
+    }
+
     /// Asks the slice's leader to agree with the other owners on a horizon, and on a watermark of at least `upto`.
     pub(in crate::shard) fn request_watermark(&mut self, slice: Slice, upto: GcWatermark, horizon: WallTime) {
         let Some(routing) = self.routing.clone().filter(|_| self.may_collect(slice)) else { return };
@@ -116,7 +121,7 @@ impl<S: Storage> Context<S> {
 
     /// Sends a member the slice's agreed watermark and horizons, if the watermark is durable locally.
     pub(in crate::shard) fn send_agreed(&mut self, member: &NodeId, slice: Slice) {
-        if self.barrier.pending_seq(RowHash::of(&rows::marks_key(slice))).is_none() {
+        if self.pending_marks(slice).is_none() {
             self.agreed(slice).into_iter().for_each(|agreed| self.post(member, slice, agreed));
         }
     }

@@ -96,7 +96,7 @@ impl<S: Storage> Context<S> {
 
     /// Sends a message that exposes a slice's GC watermark and seal, once they are durable.
     pub(in crate::shard) fn send_once_marked(&mut self, to: NodeId, slice: Slice, message: ShardMessage) {
-        self.send_after(self.barrier.pending_seq(RowHash::of(&rows::marks_key(slice))), to, slice, message);
+        self.send_after(self.pending_marks(slice), to, slice, message);
     }
 
     /// Sends a message that exposes a range of objects, once they are durable.
