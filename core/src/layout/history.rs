@@ -298,9 +298,11 @@ impl History {
     /// Merges a peer's gossip.
     pub fn learn(&mut self, gossip: &LayoutGossip, cluster: &ClusterConfig) -> MergeOutcome {
         let before = (self.newest().id, self.read_versions, self.write_versions);
-        if let (Some(first), Some(last)) = (gossip.chain.first(), gossip.chain.last()) {
-            let (newest, last) = (self.newest().id, self.id_of(last));
-            let is_later = last > newest;
+        if let (Some(first), Some(theirs)) = (gossip.chain.first(), gossip.chain.last()) {
+            let (newest, last) = (self.newest().id, self.id_of(theirs));
+            // A copy from before the first join decides versions alone. They must not replace those of the cluster.
+            let rank = |layout: &Layout, id: LayoutId| (id.epoch, layout.has_had_peers(), id);
+            let is_later = rank(theirs, last) > rank(self.layout(), newest);
             // The peer's chain connects if it starts right after our newest layout or contains it.
             let connects = first.version() == newest.version + 1
                 || gossip.chain.iter().any(|layout| layout.version() == newest.version && self.id_of(layout) == newest);

@@ -323,6 +323,11 @@ impl Layout {
         self.owners().all(|owner| owner == node)
     }
 
+    /// Returns `true` if the ring has, or once had, more than one owner. That then holds for every successor.
+    pub(crate) fn has_had_peers(&self) -> bool {
+        self.roles.len() > 1 || !self.excluded.is_empty()
+    }
+
     /// Returns the exclusion record of a former owner.
     #[must_use]
     pub fn exclusion(&self, node: &NodeId) -> Option<&Exclusion> {

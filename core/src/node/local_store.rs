@@ -15,6 +15,7 @@
 //! Some stale copies are not detected:
 //!
 //! - A copy taken after the last tick that any member received.
+//! - A copy taken before any other node joined, until a member contacts it.
 //! - A copy whose newer identity is remembered only by members that are considered dead or do not respond within
 //!   [`CONFIRM_TIMEOUT`].
 //! - A restore of the whole cluster from copies taken at the same time. Contexts that clients obtained since then cover

@@ -92,6 +92,11 @@ impl<S> Context<S> {
         self.routing.as_ref().map(|routing| routing.rings.layout())
     }
 
+    /// Returns true if this node is the only owner, and knows of no former one.
+    pub(super) fn has_always_been_alone(&self) -> bool {
+        self.layout().is_some_and(|layout| layout.is_owner(self.node()) && !layout.has_had_peers())
+    }
+
     /// Returns the cluster version.
     pub(super) fn cluster_version(&self) -> ClusterVersion {
         self.layout().map_or(ClusterVersion::STRONG_KEYS, Layout::cluster_version)

@@ -18,6 +18,8 @@ impl<S: Storage> Strong<S> {
         let is_own_cluster =
             self.context.routing.as_ref().is_some_and(|routing| envelope.cluster == Some(routing.cluster));
         match envelope.message {
+            // It may be a copy from before the first join, which has elected itself and would remove the real voters.
+            _ if self.context.has_always_been_alone() => Ok(()),
             Message::Strong(message) if is_own_cluster => self.route_message(from, *message),
             _ => Ok(()),
         }

@@ -12,14 +12,15 @@ use quorate_core::membership::{ChangeKind, Member, MemberUpdate, MembershipMessa
 use quorate_core::message::{Envelope, Message, NodeMessage};
 use quorate_core::node::{Input, LayoutRequest, Node, Output};
 use quorate_core::rng::Rng;
-use quorate_core::sim::{Action, ClientOperation, CrashEffect, DiskFault, Setting, World};
+use quorate_core::sim::{Action, ClientOperation, CrashEffect, DiskFault, Invariant, LayoutChange, Setting, World};
 use quorate_core::storage::{MemoryStore, Seq};
 use quorate_core::time::Time;
-use quorate_core::view::ProcessState;
+use quorate_core::view::{OutcomeView, ProcessState};
 use quorate_protocol::node;
 
 use crate::nodes::{Nodes, SECONDS, name_of, start};
-use crate::support::{blind_put, key, send};
+use crate::strong;
+use crate::support::{blind_put, key, request, run, send, settled, wait};
 
 /// Returns three members that have run for a while. There are no shards, so no slice is ever reported as synced.
 fn three() -> Nodes {
@@ -173,6 +174,75 @@ fn a_backup_from_a_single_node_cluster_is_detected_by_the_layout() {
     assert_ne!(actor(&nodes, "a"), alone);
     assert_eq!(nodes.nodes["a"].rings().layout().len(), 2);
     assert!(nodes.nodes["a"].not_ready().is_some_and(|reason| reason.contains("pulling")));
+}
+
+/// Backs up A while it is alone, adds the other nodes, and writes a key of each kind.
+fn grown_after_a_backup(seed: u64, joiners: &[&str]) -> World {
+    let mut world = settled(&Setting { seed, nodes: 1, strong: true, unsparing: true, ..Setting::default() });
+    run(&mut world, SECONDS(2));
+    world.apply(&Action::Disk { node: node("A"), fault: DiskFault::Copied });
+    for joiner in joiners {
+        world.apply(&Action::Add);
+        wait(&mut world, joiner, World::is_settled);
+    }
+    run(&mut world, SECONDS(10));
+    strong::retry_until_ok(&mut world, "B", &strong::put("lock", "kept"));
+    assert_eq!(request(&mut world, &node("B"), blind_put(key("cart"), "kept")), OutcomeView::Written);
+    world
+}
+
+#[track_caller]
+fn assert_both_keys_are_kept(world: &mut World, nodes: &[&str]) {
+    for at in nodes {
+        let eventual = request(world, &node(at), ClientOperation::Get { key: key("cart") });
+        let strong = strong::retry_until_ok(world, at, &strong::get("lock"));
+        assert_eq!([eventual, strong], [strong::found("kept"), strong::found("kept")], "at {at}");
+    }
+}
+
+/// Restores A from that backup, and starts it `starts` times before it can reach the others.
+fn restore_and_isolate_a(world: &mut World, starts: u64) {
+    for start in 0..starts {
+        let disk = if start == 0 { CrashEffect::RolledBack } else { CrashEffect::Kept };
+        world.apply(&Action::Crash { node: node("A"), disk });
+        world.apply(&Action::Restart { node: node("A") });
+        world.apply(&Action::Partition { groups: [[node("A")].into()].into() });
+        run(world, SECONDS(2));
+    }
+}
+
+/// At every start, such a backup decides a layout and elects itself, so it may be ahead of the cluster in both.
+#[test]
+fn a_backup_from_a_single_node_cluster_takes_over_neither_the_ring_nor_the_strong_keys() {
+    for (seed, starts) in (0..).zip([1, 1, 1, 1, 1, 1, 2, 2, 2, 8, 8, 8]) {
+        let mut world = grown_after_a_backup(seed, &["B", "C"]);
+        restore_and_isolate_a(&mut world, starts);
+        world.take_events();
+        world.apply(&Action::Heal);
+        wait(&mut world, "one cluster again", World::is_settled);
+        for event in world.take_events().into_iter().filter(|event| event.node != node("A")) {
+            assert!(!matches!(event.kind, EventKind::LayoutChanged { owners: ..3, .. }), "seed {seed}: {event:?}");
+        }
+        assert_both_keys_are_kept(&mut world, &["A", "B", "C"]);
+        strong::wait_for_member(&mut world, "A", strong::has_vote);
+    }
+}
+
+#[test]
+fn a_backup_from_a_single_node_cluster_does_not_take_over_from_its_only_successor() {
+    for seed in 0..4 {
+        let mut world = grown_after_a_backup(seed, &["B"]);
+        world.apply(&Action::Crash { node: node("A"), disk: CrashEffect::RolledBack });
+        run(&mut world, SECONDS(15));
+        world.apply(&Action::Layout { node: node("B"), change: LayoutChange::Force { lost: vec![node("A")] } });
+        run(&mut world, SECONDS(10));
+        restore_and_isolate_a(&mut world, 2);
+        world.apply(&Action::Heal);
+        run(&mut world, SECONDS(60));
+        let mut violations = world.violations().iter();
+        assert_eq!(violations.find(|found| found.invariant == Invariant::StrongReplicasAreKept), None, "seed {seed}");
+        assert!(world.strong_states().any(|(name, status)| *name == node("B") && status.revision.0 > 0), "seed {seed}");
+    }
 }
 
 /// A message from a lost store is delayed, and arrives after those of its replacement.

@@ -14,11 +14,11 @@ use quorate_protocol::node;
 use crate::support::{settled, wait};
 use crate::versions::install;
 
-fn put(key: &str, value: &str) -> StrongOperation {
+pub(crate) fn put(key: &str, value: &str) -> StrongOperation {
     StrongOperation::Put { key: key.into(), value: value.into(), informed: false, ttl_ms: None }
 }
 
-fn get(key: &str) -> StrongOperation {
+pub(crate) fn get(key: &str) -> StrongOperation {
     StrongOperation::Get { key: key.into() }
 }
 

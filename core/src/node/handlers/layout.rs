@@ -24,14 +24,16 @@ impl<S: Storage> Node<S> {
 
     pub(super) fn learn_layout(&mut self, gossip: &LayoutGossip) {
         let was_alone = self.layouts.newest().len() == 1 && self.layouts.newest().is_owner(self.id());
+        let had_peers = self.layouts.newest().has_had_peers();
         let MergeOutcome { newer, changed } = self.layouts.merge_gossip(&self.context, gossip);
         if newer {
-            self.layout_changed();
             // A sole owner admits the next owner itself, durably. If it learns of other owners from a peer, its store
-            // is a stale copy.
-            if was_alone && self.layouts.newest().len() > 1 {
+            // is a stale copy. That is saved first, because the saved layout would hide it.
+            let newest = self.layouts.newest();
+            if was_alone && (newest.len() > 1 || newest.has_had_peers() && !had_peers) {
                 self.on_forgotten("a layout names other owners, and this store has forgotten them");
             }
+            self.layout_changed();
         } else if changed {
             // Slices that are settled on other nodes become settled here too, once that is durable.
             if !self.layouts.history().is_routed_by(self.layouts.rings()) {

@@ -14,7 +14,7 @@ use crate::event::EventKind;
 use crate::hash::{Position, Slice};
 use crate::id::{Key, NodeId};
 use crate::layout::{Active, Change, ExclusionReason};
-use crate::node::LayoutRequest;
+use crate::node::{LayoutRequest, Node};
 use crate::shard;
 use crate::sim::check::Scope;
 use crate::sim::clients::ListingOptions;
@@ -425,8 +425,17 @@ impl World {
             DiskFault::Rot => self.rot(host, None),
             DiskFault::CorruptBlock => self.rot(host, Some(Corruption::Block)),
             DiskFault::CorruptStrong => self.rot_strong(host),
-            DiskFault::Copied => self.cluster.hosts[host].back_up_disks(self.cluster.now),
+            DiskFault::Copied => self.back_up(host),
             DiskFault::Healthy => self.cluster.hosts[host].clear_disk_faults(),
+        }
+    }
+
+    /// Backs up a node's disks, unless they may still say that it is alone: such a copy knows no member to confirm it.
+    fn back_up(&mut self, host: HostIndex) {
+        // A layout is durable before another node learns of it.
+        let shares = |node: &Node<_>| node.id() != self.cluster.host_name(host) && node.rings().layout().len() > 1;
+        if self.cluster.setting.unsparing || self.cluster.hosts().filter_map(Host::control).any(shares) {
+            self.cluster.hosts[host].back_up_disks(self.cluster.now);
         }
     }
 

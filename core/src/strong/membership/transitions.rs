@@ -38,6 +38,9 @@ impl Membership {
             }
             ToShard::Reborn { actor, forgot, .. } => {
                 self.actor = actor;
+                if forgot {
+                    requests.forget_leader_and_term(context.now());
+                }
                 if forgot && self.salvaged.is_none() { self.drop_replica(context, requests) } else { Ok(()) }
             }
         }

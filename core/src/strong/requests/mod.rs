@@ -136,6 +136,12 @@ impl Requests {
         self.redirect(now, replica);
     }
 
+    /// Forgets the term too, which a stale copy may have raised above the group's.
+    pub(super) fn forget_leader_and_term(&mut self, now: Time) {
+        self.leader = KnownLeader::default();
+        self.redirect(now, None);
+    }
+
     /// Retries everything that was sent to the previous leader.
     fn redirect(&mut self, now: Time, replica: Option<&Replica>) {
         self.pending.retry_forwarded(|_| true);
