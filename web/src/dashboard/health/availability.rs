@@ -89,12 +89,14 @@ pub fn eventual_unavailable(report: &Report) -> Finding {
     let (unconfirmed, full) = (report.unconfirmed(), report.names(is_full));
     let spare =
         report.replication.as_ref().zip(report.replicas()).map(|(quorums, n)| n.saturating_sub(quorums.w.into()));
+    // Until a change is complete, writes also need the quorum of the previous layout, which may be all replicas.
+    let is_changing = report.layout.as_ref().is_some_and(|layout| layout.active_versions.len() > 1);
     let down = report.names(|member| member.status == "dead").len();
     if is_out_of_space(report) {
         Finding::some("all", "cannot be written: disks are full")
     } else if !unconfirmed.is_empty() {
         no_response(&unconfirmed)
-    } else if !full.is_empty() && spare.is_some_and(|spare| full.len() + down > spare) {
+    } else if !full.is_empty() && (is_changing || spare.is_some_and(|spare| full.len() + down > spare)) {
         Finding::unknown("writes may fail: disks are full")
     } else if report.nodes.values().all(|member| member.ready != Some(true)) {
         Finding::some("all", "no node is ready")

@@ -126,9 +126,11 @@ fn collection(report: &Report, cli: &Cli) -> Option<Alert> {
 
 /// Member counts and layout versions differ briefly after every change, so only lasting differences are alerts.
 fn disagreement(report: &Report, cli: &Cli) -> Option<Alert> {
+    // The layout carries the replication factor.
+    let has_one_layout = report.disagreements.iter().all(|found| found.about != "layout_version");
     let (found, subject) = report.disagreements.iter().find_map(|found| match found.about.as_str() {
         "cluster_id" if !found.views.contains_key("null") => Some((found, "the cluster's id")),
-        "replication" => Some((found, "the replication factor")),
+        "replication" if has_one_layout => Some((found, "the replication factor")),
         _ => None,
     })?;
     let views: Vec<_> = found.views.iter().map(|(value, nodes)| format!("{value} on {}", names(nodes))).collect();

@@ -225,6 +225,7 @@ fn disks_clocks_and_the_raft_group_raise_alerts() {
             &["b is low on disk space", "1.5 GB on b"],
         ),
         (healthy().full("c"), Level::Degraded, &["The disk of c is full", "All keys are available", "!low on"]),
+        (healthy().rebalancing().full("c"), Level::Degraded, &["The disk of c is full", "!All keys are available"]),
         (healthy().full("b").full("c"), Level::Critical, &["reject writes", "507", "!no Raft"]),
         (
             healthy().set("nodes.*.strong_keys.leader", json!(null)),
@@ -255,6 +256,16 @@ fn disks_clocks_and_the_raft_group_raise_alerts() {
             Level::Degraded,
             &["a bad row", "strong status --endpoint b:1"],
         ),
+    ]);
+}
+
+#[test]
+fn nodes_disagree_about_the_replication_factor_only_under_one_layout() {
+    let about = |about| json!({ "about": about, "views": { "3": ["a", "b"], "5": ["c"] } });
+    let (replication, layout) = (about("replication"), about("layout_version"));
+    check(vec![
+        (healthy().set("disagreements", json!([replication])), Level::Degraded, &["the replication factor"]),
+        (healthy().set("disagreements", json!([layout, replication])), Level::Healthy, &["!disagree"]),
     ]);
 }
 

@@ -25,6 +25,9 @@ impl Edits {
     ) -> Result<Option<LayoutChanges>, String> {
         let mut request = LayoutChanges::default();
         request.base = Some(layout.version);
+        if numbers.is_none() && self.replication.iter().any(Option::is_some) {
+            return Err("The current N, R and W are unknown. Try again, or discard the changes.".into());
+        }
         request.replication = numbers.map(|numbers| self.replication_change(numbers)).transpose()?.flatten();
         for owner in &layout.owners {
             let node = &owner.node_id;
@@ -75,6 +78,7 @@ mod tests {
             let edits = Edits { replication: typed.map(|text| Some(text.into())), ..Edits::default() };
             let request = edits.request(&LayoutResponse::default(), Some([3, 2, 2]));
             assert_eq!(request.ok().map(|request| json!(request)), expected, "{typed:?}");
+            assert!(edits.request(&LayoutResponse::default(), None).is_err(), "{typed:?} is not ignored");
         }
     }
 
