@@ -430,11 +430,11 @@ impl World {
         }
     }
 
-    /// Backs up a node's disks, unless they may still say that it is alone: such a copy knows no member to confirm it.
+    /// Backs up a node's disks, except the first node's while it is alone: such a copy knows no member to confirm it.
     fn back_up(&mut self, host: HostIndex) {
         // A layout is durable before another node learns of it.
         let shares = |node: &Node<_>| node.id() != self.cluster.host_name(host) && node.rings().layout().len() > 1;
-        if self.cluster.setting.unsparing || self.cluster.hosts().filter_map(Host::control).any(shares) {
+        if host != 0 || self.cluster.setting.unsparing || self.cluster.hosts().filter_map(Host::control).any(shares) {
             self.cluster.hosts[host].back_up_disks(self.cluster.now);
         }
     }
