@@ -16,6 +16,8 @@ pub(crate) struct ClockHistory {
     offsets: Vec<Vec<(Time, i64)>>,
     /// The latest clock reading of a node that was the only owner, and so had no other clock to compare with.
     pub(super) latest_alone: WallTime,
+    /// The last time at which a node was the only owner.
+    pub(super) alone_until: Time,
 }
 
 impl ClockHistory {

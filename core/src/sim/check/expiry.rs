@@ -30,6 +30,7 @@ impl Checker {
             self.clocks.note(index, cluster.now, ahead_ms);
             if host.control().is_some_and(|control| control.rings().layout().len() == 1) {
                 self.clocks.latest_alone = self.clocks.latest_alone.max(host.latest_wall(cluster.now));
+                self.clocks.alone_until = cluster.now;
             }
             self.oracle.forgets_requests |= ahead_ms != 0 || cluster.setting.older > 0;
         }
@@ -115,6 +116,8 @@ impl Checker {
             let has_passed = |host: HostIndex| self.latest_since(cluster, host, written) >= deadline;
             let ahead = owners.iter().filter(|owner| has_passed(**owner)).count();
             2 * ahead > owners.len()
+                // The only owner of that time dropped it, and the others have pulled it without its value.
+                || (written <= self.clocks.alone_until && deadline <= self.clocks.latest_alone)
                 // It has really expired, and was dropped before an owner with a slow clock could pull it.
                 || (ahead > 0 && deadline <= true_wall(cluster.now).before(cluster.setting.repair.collect_after))
                 // A write that failed may have reached only one owner.

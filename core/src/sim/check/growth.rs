@@ -12,6 +12,7 @@ use crate::causality::{Dot, SiblingSet};
 use crate::hash::{Position, Slice};
 use crate::id::{ActorId, Key, NodeId};
 use crate::limits::UNSTORED_KEYS_MAX;
+use crate::shard;
 use crate::sim::world::Host;
 use crate::sorted::SortedSet;
 use crate::time::{Time, WallTime};
@@ -81,7 +82,11 @@ impl Growth {
         ];
         let ranges =
             oracle.check_ranges(now, key, dot, set, own().count()).filter(|_| !excuses.excuse(key, &exemptions));
-        causes.extra_runs += usize::from(has_lost_write);
+        // A store that is still pulling builds on the read alone, which may lack its last increment.
+        let slice = Position::of(key).slice();
+        let is_synced = |version| shard::was_synced_under(host.store_of(slice), dot.actor, slice, version);
+        let is_pulling = host.control().is_some_and(|node| !is_synced(node.rings().id.version));
+        causes.extra_runs += usize::from(has_lost_write || is_pulling);
         let counter = set.counter();
         causes.generations.extend(counter.generations().map(|(_, created, _)| created));
         let (runs, expected) = (counter.runs(), causes.writers.len() * causes.generations.len().max(1));
