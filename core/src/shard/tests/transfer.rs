@@ -18,6 +18,27 @@ fn before_a_joins(others: &[&str], config: Config) -> (Cluster, Key, Layout) {
     (cluster, key, after)
 }
 
+/// A node that was down can learn the layout before the member list tells it that they are back.
+#[test]
+fn owners_that_left_and_rejoined_with_a_new_store_are_still_sources() {
+    let owners = ["b", "c", "d"];
+    let (mut cluster, key, after) = before_a_joins(&owners, Config::default());
+    cluster.begin_change(after);
+    cluster.silent(&owners);
+    cluster.start("a", Disk::default());
+    let ToShard::RoutingSnapshot(stale) = routing("a", &cluster.config, &cluster.rings, SortedSet::new()) else {
+        unreachable!("it is a routing snapshot");
+    };
+    let mut stale = Arc::into_inner(stale).expect("it is not shared");
+    stale.left = owners.into_iter().map(|name| (node(name), ActorId(9))).collect();
+    cluster.notify("a", ToShard::RoutingSnapshot(Arc::new(stale)));
+    cluster.run(10_000);
+    assert!(!cluster.shards[&node("a")].context.is_synced_under_newest(Position::of(&key).slice()));
+    cluster.down(&[]);
+    cluster.run(10_000);
+    assert_eq!(cluster.holds("a", &key), ["1"]);
+}
+
 /// A former owner may still hold a key that was deleted long ago, whose tombstone the current owners have collected.
 #[test]
 fn a_source_omits_keys_that_it_no_longer_owns() {
