@@ -257,11 +257,17 @@ fn step(model: &Model, direction: Direction) -> Change {
     }
 }
 
-/// Describes the focused event.
+/// Describes the focused event. It names the key by which a search finds the event, which a message inherits from its
+/// cause.
 fn focused(model: &Model) -> String {
-    let Some(focus) = &model.camera.focus else { return String::new() };
-    let event = highlight::event_of(model, focus).and_then(|id| model.trace.log().find(id));
-    event.map_or_else(String::new, |event| format!("{}, at {}", describe::event(event), format::moment(event.at)))
+    let log = model.trace.log();
+    let number = model.camera.focus.as_ref().and_then(|focus| log.number(highlight::event_of(model, focus)?));
+    let Some((event, key)) = number.and_then(|number| Some((log.get(number)?, log.key(number)))) else {
+        return String::new();
+    };
+    let sentence = describe::event(event);
+    let key = key.filter(|key| !sentence.contains(key.as_str())).map(|key| format!(" (key {key})"));
+    format!("{sentence}{}, at {}", key.unwrap_or_default(), format::moment(event.at))
 }
 
 /// Renders the toolbar.
@@ -330,4 +336,30 @@ fn list(model: &Model, dispatch: &Dispatch) -> Html {
 
 fn draw(model: &Model, size: (f64, f64), now: Time) -> CanvasContent {
     canvas_content(model, &lanes(model, size, now))
+}
+
+#[cfg(test)]
+mod tests {
+    use quorate_core::event::{EventKind, LossReason, MessageKind};
+
+    use super::*;
+    use crate::fixture::{cluster, event, key, node};
+    use crate::views::testing::model_with;
+
+    #[test]
+    fn the_focused_event_names_its_key_once() {
+        let sent = EventKind::Sent { to: node("C"), message: MessageKind::Write, key: Some(key("cart")) };
+        let lost = EventKind::Lost { to: node("C"), message: MessageKind::Write, reason: LossReason::Cut };
+        let events = vec![
+            event(1, None, 2_380, "A", sent),
+            event(2, Some(1), 2_381, "A", lost),
+            event(3, None, 2_382, "B", EventKind::Crashed),
+        ];
+        let mut model = model_with(cluster(3), events.clone());
+        for (event, times) in events.iter().zip([1, 1, 0]) {
+            model.camera.focus = Some(Selection::Event(event.id));
+            let text = focused(&model);
+            assert!(!text.is_empty() && text.matches("cart").count() == times, "{text}");
+        }
+    }
 }
