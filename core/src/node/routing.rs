@@ -39,7 +39,10 @@ impl RoutingPublisher {
         }
         let is_down = |member: &&Member| matches!(member.state, State::Dead | State::Left);
         let down: SortedSet<NodeId> = membership.records().filter(is_down).map(|member| member.node.clone()).collect();
-        let left = membership.records().filter(|member| member.state == State::Left);
+        // If the layout names another store, the node has rejoined, and the layout has overtaken the member list.
+        let is_current =
+            |member: &Member| rings.layout().role(&member.node).is_none_or(|role| role.store == member.actor);
+        let left = membership.records().filter(|member| member.state == State::Left && is_current(member));
         let left: SortedMap<NodeId, ActorId> = left.map(|member| (member.node.clone(), member.actor)).collect();
         let current = membership.records().map(|member| (member.actor, member.node.clone()));
         let issuers: BTreeMap<ActorId, NodeId> = stores.actors().chain(current).collect();

@@ -57,11 +57,8 @@ pub(super) fn missing_sources(
         let role = reading.layout.role(node);
         role.is_some_and(|role| routing.left.get(node) == Some(&role.store))
     };
-    // A node that left with a different store had already lost this one, so it has nothing to send. But if the newest
-    // layout names another store for it, it has rejoined, and the layout has overtaken the member list.
-    let is_gone = |node: &NodeId| {
-        routing.left.get(node).is_some_and(|left| rings.layout().role(node).is_none_or(|role| role.store == *left))
-    };
+    // A node that left with a different store had already lost this one, so it has nothing to send.
+    let is_gone = |node: &NodeId| routing.left.contains_key(node);
     let has_given = |node: &NodeId| gave.synced.contains(node) || gave.unsynced.contains(node) || is_gone(node);
     for at in rings.cuts(slice).into_iter().filter(|at| rings.will_own(me, *at)) {
         let is_kept = kept(at);
