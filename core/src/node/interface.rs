@@ -257,9 +257,11 @@ pub(crate) enum ToShard {
     Bootstrapped(LayoutId),
     /// This store joins another cluster, so it may lack data.
     Entered,
-    /// This store has a new actor, under which it issues dots from now on. It may lack data. `forgot` is true if it is
-    /// a stale copy.
-    Reborn { actor: ActorId, boot: u64, forgot: bool },
+    /// This store has a new actor, under which it issues dots from now on. It may lack data.
+    Reborn { actor: ActorId, boot: u64 },
+    /// This store turned out to be a stale copy, and minted this actor. The last such event is repeated at every start,
+    /// because a crash may have undone its effect.
+    FoundStale(ActorId),
 }
 
 /// A message from a shard to its control plane. Opaque to the runtime, which only delivers it.

@@ -328,19 +328,25 @@ impl LocalStore {
     }
 
     /// Mints a new actor and persists it before any dot is issued under it. Returns the effects of the new member
-    /// record, and the event for the shards.
+    /// record, and the events for the shards.
     pub(super) fn mint_actor(
         &mut self,
         context: &mut Context<impl Storage>,
         membership: &mut Membership,
         new: NewActor,
-    ) -> (membership::Effects, ToShard) {
+    ) -> (membership::Effects, Vec<ToShard>) {
         let NewActor { boot, forgot, former, reason } = new;
         let actor = ActorId(context.rng.u128());
         (self.boot, self.former) = (boot.min(TICKS_MAX), former);
         context.effects.event_as_cause(|| EventKind::ActorMinted { actor, reason });
         let mut effects = membership::Effects::default();
         membership.renew(context.now(), actor, self.boot, &mut effects);
+        let mut events = Vec::from([ToShard::Reborn { actor, boot: self.boot }]);
+        if forgot {
+            // Before the new actor, under which the store no longer looks stale.
+            context.persist(rows::batch(rows::STALE, &actor));
+            events.push(ToShard::FoundStale(actor));
+        }
         self.save(context, membership.me());
         if core::mem::take(&mut self.check.is_salvaged) {
             let mut batch = Batch::default();
@@ -349,7 +355,7 @@ impl LocalStore {
         }
         self.check.responded.clear();
         self.check.due = Some(context.now());
-        (effects, ToShard::Reborn { actor, boot: self.boot, forgot })
+        (effects, events)
     }
 }
 

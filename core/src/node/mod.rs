@@ -146,6 +146,7 @@ impl<S: Storage> Node<S> {
             routing: RoutingPublisher::default(),
         };
         node.context.begin_step(now);
+        rows.found_stale.into_iter().for_each(|actor| node.context.notify_shards(ToShard::FoundStale(actor)));
         node.on_start(rows.minted);
         node.context.end_startup()?;
         Ok(node)

@@ -21,6 +21,8 @@ use crate::wire;
 
 pub(super) const STORE: &[u8] = b"node/store";
 pub(super) const FORMER: &[u8] = b"node/former";
+/// The actor that the store minted when it last turned out to be a stale copy.
+pub(super) const STALE: &[u8] = b"node/stale";
 /// Present from a salvage that lost rows until the store has a new actor.
 pub(super) const SALVAGED: &[u8] = b"node/salvaged";
 pub(super) const IDENTITY: &[u8] = b"node/identity";
@@ -107,6 +109,7 @@ pub(super) struct Rows {
     pub(super) boot: u64,
     pub(super) ticks: u64,
     pub(super) former: Option<ActorId>,
+    pub(super) found_stale: Option<ActorId>,
     /// True if the actor was minted for this start.
     pub(super) minted: bool,
     pub(super) is_salvaged: bool,
@@ -155,6 +158,7 @@ impl Rows {
             boot,
             ticks,
             former: read(storage, FORMER, "node/former")?.filter(|_| actor != fresh),
+            found_stale: read(storage, STALE, "node/stale")?,
             minted: actor == fresh,
             is_salvaged: storage.get(Space::Meta, SALVAGED)?.is_some(),
             incarnation,

@@ -243,7 +243,8 @@ impl<S: Storage> Shard<S> {
                 self.context.enter_cluster();
                 self.jobs.on_task(&mut self.context, &Task::Entered);
             }
-            ToShard::Reborn { actor, boot, .. } => {
+            ToShard::FoundStale(_) => {}
+            ToShard::Reborn { actor, boot } => {
                 self.context.switch_identity(actor, boot);
                 self.requests.resume_leasing(&mut self.context, |_| true);
                 self.jobs.on_task(&mut self.context, &Task::Reborn);

@@ -176,6 +176,37 @@ fn a_backup_from_a_single_node_cluster_is_detected_by_the_layout() {
     assert!(nodes.nodes["a"].not_ready().is_some_and(|reason| reason.contains("pulling")));
 }
 
+/// A crash keeps a random prefix of each store's unsynced writes, so some seeds keep the new actor and the old replica.
+#[test]
+fn a_restored_voter_that_crashes_as_it_is_detected_votes_as_a_new_member_only() {
+    for seed in 0..24 {
+        let mut world = settled(&Setting { seed, nodes: 3, strong: true, unsparing: true, ..Setting::default() });
+        strong::wait_for_member(&mut world, "C", strong::has_vote);
+        let stale = strong::status(&world, "C").seat;
+        world.apply(&Action::Disk { node: node("C"), fault: DiskFault::Copied });
+        strong::retry_until_ok(&mut world, "A", &strong::put("lock", "kept"));
+        run(&mut world, SECONDS(12));
+        world.apply(&Action::Crash { node: node("C"), disk: CrashEffect::RolledBack });
+        world.take_events();
+        world.apply(&Action::Restart { node: node("C") });
+        let is_detected = |_: &u32| {
+            run(&mut world, Duration::from_micros(100));
+            world.take_events().iter().any(|event| matches!(event.kind, EventKind::ActorMinted { .. }))
+        };
+        (0..100_000).find(is_detected).expect("the copy is detected");
+        let mut restart = |expected: &str| {
+            world.apply(&Action::Crash { node: node("C"), disk: CrashEffect::Kept });
+            world.apply(&Action::Restart { node: node("C") });
+            wait(&mut world, expected, World::is_settled);
+            strong::wait_for_member(&mut world, "C", strong::has_vote);
+            strong::status(&world, "C").seat
+        };
+        let new = restart("C has rejoined");
+        assert_ne!(new, stale, "seed {seed}");
+        assert_eq!(restart("C has restarted"), new, "seed {seed}: a later start keeps the new replica");
+    }
+}
+
 /// Backs up A while it is alone, adds the other nodes, and writes a key of each kind.
 fn grown_after_a_backup(seed: u64, joiners: &[&str]) -> World {
     let mut world = settled(&Setting { seed, nodes: 1, strong: true, unsparing: true, ..Setting::default() });

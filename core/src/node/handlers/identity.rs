@@ -45,9 +45,9 @@ impl<S: Storage> Node<S> {
 
     /// Switches to a new actor. Afterwards no slice counts as synced.
     pub(super) fn mint_actor(&mut self, new: NewActor) {
-        let (effects, event) = self.local_store.mint_actor(&mut self.context, &mut self.membership, new);
+        let (effects, events) = self.local_store.mint_actor(&mut self.context, &mut self.membership, new);
         self.apply_membership_effects(effects);
         self.layouts.reset_synced();
-        self.context.notify_shards(event);
+        events.into_iter().for_each(|event| self.context.notify_shards(event));
     }
 }

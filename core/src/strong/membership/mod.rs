@@ -28,13 +28,18 @@ use crate::storage::{Batch, Space, Storage, StorageError};
 use crate::strong::context::Context;
 use crate::strong::replica::{MemberRow, Replica, read_row, save_row};
 use crate::strong::requests::Requests;
-use crate::strong::state_machine::Generation;
+use crate::strong::state_machine::{Generation, decode};
 use crate::time::Time;
+
+/// The row that holds [`Membership::found_stale`].
+const STALE: &[u8] = b"strong/stale";
 
 /// The replicas in this store, and its place in the Raft group.
 #[derive(Clone, Debug)]
 pub(super) struct Membership {
     actor: ActorId,
+    /// The actor of the last `FoundStale` event that has taken effect.
+    found_stale: Option<ActorId>,
     row: MemberRow,
     replica: Option<Replica>,
     /// The reason why the replica's rows are unreadable. The node then acts as a non-member, but keeps the rows.
@@ -57,8 +62,13 @@ impl Membership {
         let salvaged = Salvaged::read(&context.storage, &row, context.bugs())?;
         let unreadable = unreadable.or_else(|| salvaged.as_ref().map(|_| salvaged::ADVICE.into()));
         let retired = Retired::read(&context.storage, context.bugs())?;
+        let found_stale = match context.storage.get(Space::Meta, STALE) {
+            Err(StorageError::Corrupt(_)) => None,
+            row => row?.and_then(|row| decode(&row).ok()),
+        };
         Ok(Self {
             actor,
+            found_stale,
             row,
             replica,
             unreadable,

@@ -2,7 +2,7 @@
 
 use super::retired::Retired;
 use super::salvaged::{RETIRED, Salvaged, SalvagedRow};
-use super::{Membership, sync_row};
+use super::{Membership, STALE, sync_row};
 use crate::cluster_version::ClusterVersion;
 use crate::id::{ActorId, GroupId, NodeId, RaftMemberId};
 use crate::message::StrongMessage;
@@ -36,14 +36,31 @@ impl Membership {
                 self.drop_retired(context)?;
                 self.drop_replica(context, requests)
             }
-            ToShard::Reborn { actor, forgot, .. } => {
+            ToShard::Reborn { actor, .. } => {
                 self.actor = actor;
-                if forgot {
-                    requests.forget_leader_and_term(context.now());
-                }
-                if forgot && self.salvaged.is_none() { self.drop_replica(context, requests) } else { Ok(()) }
+                Ok(())
             }
+            ToShard::FoundStale(actor) => self.on_found_stale(context, requests, actor),
         }
+    }
+
+    /// Drops the replica of a stale copy, whose log and vote may lack what it once acknowledged.
+    fn on_found_stale<S: Storage>(
+        &mut self,
+        context: &mut Context<S>,
+        requests: &mut Requests,
+        actor: ActorId,
+    ) -> Result<(), StorageError> {
+        if self.found_stale.replace(actor) == Some(actor) {
+            return Ok(());
+        }
+        requests.forget_leader_and_term(context.now());
+        if self.salvaged.is_none() {
+            self.drop_replica(context, requests)?;
+        }
+        let mut batch = Batch::default();
+        batch.put(Space::Meta, STALE, encode(&actor));
+        context.storage.apply(batch).map(|seq| context.sync(seq))
     }
 
     /// Becomes an initial member if the layout names this store, and leaves a group that has been replaced.
