@@ -67,8 +67,10 @@ impl Checker {
     ) {
         let (key, seen) = (open.call.key(), success.set.context().clone());
         let routing = cluster.hosts[open.host].shards().iter().find_map(Shard::routing);
-        // A retry that finds its earlier attempt changes nothing, whatever it sees.
-        let is_retry = self.oracle.minted_at(key, dot).is_some_and(|at| at < open.began);
+        // A retry that finds another attempt changes nothing, whatever it sees. Both may have waited in one queue.
+        let is_retry = self.oracle.minted_at(key, dot).is_some_and(|at| {
+            at < open.began || open.call.options.request_key.is_some() && self.oracle.has_minted_after(key, &seen, at)
+        });
         let mut replaced = match (&success.changed, routing) {
             _ if is_retry => VersionVector::new(),
             (Some(_), _) => seen.clone(),

@@ -124,6 +124,12 @@ impl Oracle {
         history.minted.get(&dot).map(|minted| minted.at).or_else(|| history.is_settled(dot).then_some(Time::ZERO))
     }
 
+    /// Returns true if a context covers a write that got its dot after the given time.
+    pub(super) fn has_minted_after(&self, key: &Key, context: &VersionVector, at: Time) -> bool {
+        let mut minted = self.keys.get(key).into_iter().flat_map(|history| history.minted.iter());
+        minted.any(|(dot, minted)| minted.at > at && context.covers(*dot))
+    }
+
     /// Returns true if `dot` was superseded by `of`.
     pub(super) fn is_past(&self, key: &Key, dot: Dot, of: Dot) -> bool {
         self.keys.get(key).is_some_and(|history| history.is_past(dot, of))
