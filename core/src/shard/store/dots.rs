@@ -109,12 +109,15 @@ impl<S: Storage> Context<S> {
         if is_unstored {
             self.notice_unstored();
         }
+        let (actor, sealed) = (self.start.actor, self.sealed_upto(slice));
         let Some(issuer) = self.issuers.get_mut(slice) else { return };
-        let watermark = self.marks.get(slice).map_or(0, |marks| marks.watermark.get(issuer.actor()));
-        let watermark = watermark.max(self.incomplete.get(key).copied().unwrap_or(0));
         let mut known = Cow::Borrowed(held.context());
         self.proposed.get(key).into_iter().for_each(|proposed| _ = known.to_mut().merge(proposed));
-        issuer.observe(&known, set.context(), watermark);
+        // A peer that got the watermark first may have closed gaps below the seal. Only a version proves a loss there.
+        let lacks_version = set.live().any(|(dot, _)| dot.actor == actor && !known.covers(dot));
+        let watermark = self.marks.get(slice).map_or(0, |marks| marks.watermark.get(actor));
+        let ignored = if lacks_version { watermark } else { sealed };
+        issuer.observe(&known, set.context(), ignored.max(self.incomplete.get(key).copied().unwrap_or(0)));
     }
 
     /// Notifies the control plane if a set contains dots of this store that it has no record of issuing. That means the

@@ -46,10 +46,11 @@ impl<S: Storage> Context<S> {
         expiring.map(|(dot, _)| self.horizon_at(slice, dot)).min().unwrap_or_default()
     }
 
-    /// Returns the slice's latest horizon that the local clock has passed.
+    /// Returns the slice's latest horizon that the local clock, or the median of the members' clocks, has passed.
     pub(in crate::shard) fn passed_horizon(&self, slice: Slice) -> WallTime {
+        let now = self.wall_now().max(self.clocks.corrected(self.effects.now));
         let times = self.horizons.get(slice).into_iter().flat_map(Horizons::pairs).map(|(_, time)| *time);
-        times.filter(|time| *time <= self.wall_now()).max().unwrap_or_default()
+        times.filter(|time| *time <= now).max().unwrap_or_default()
     }
 
     /// Returns the time against which reads check these sets for expiry: now, or their horizon if that is later.
@@ -94,7 +95,7 @@ impl<S: Storage> Context<S> {
     }
 
     /// Builds the messages that announce a slice's agreed state: the watermark, and each horizon with its own
-    /// watermark.
+    /// watermark. The highest watermark comes first, so that the sweep which each horizon starts already has it.
     pub(in crate::shard) fn agreed(&self, slice: Slice) -> Vec<TombstoneGcMessage> {
         let watermark = self.watermark(slice);
         if !self.supports_expiry() {
@@ -106,6 +107,7 @@ impl<S: Storage> Context<S> {
         }
         pairs
             .into_iter()
+            .rev()
             .map(|(watermark, horizon)| TombstoneGcMessage::RaisedTo { floor: watermark, horizon })
             .collect()
     }

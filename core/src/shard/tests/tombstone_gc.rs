@@ -226,7 +226,7 @@ fn a_restored_store_resurrects_no_version_below_the_watermark_of_the_others() {
     shards.run(Duration::from_secs(5));
     assert_eq!(shards.values(), NOTHING, "collected");
     shards.start(&node("c"), ActorId(3), copy);
-    shards.step(&node("c"), Input::Control(ShardEvent(ToShard::Reborn { actor: ActorId(9), boot: 2, forgot: true })));
+    shards.step(&node("c"), Input::Control(ShardEvent(ToShard::Reborn { actor: ActorId(9), boot: 2 })));
     assert!(!shards.held_at("c").is_empty());
     let token = Token(1);
     shards.step(&node("c"), Input::Request { token, request: Request::get(key()) });
@@ -304,6 +304,53 @@ fn an_owner_with_a_larger_context_collects_the_key_with_the_others() {
     assert_eq!([shards.held_at("a"), shards.held_at("b")], [tombstone, more]);
     shards.run(Duration::from_secs(4));
     assert_eq!(shards.values(), NOTHING);
+}
+
+/// The value is below a horizon, and its sibling is deleted later. A slow clock prevents any newer horizon.
+#[test]
+fn owners_whose_clocks_are_behind_a_horizon_collect_the_key_with_the_others() {
+    let mut other = Shards::new();
+    other.write("b", delete(&key()));
+    for slow in ["a", "b", "c"] {
+        let mut shards = Shards::new();
+        shards.hold = |_, message| matches!(message, ShardMessage::Collection(TombstoneGcMessage::WantedSince { .. }));
+        shards.write("a", with_ttl(1, put(&key(), "1")));
+        let mut floor = GcWatermark::new();
+        floor.raise_above(shards.held_at("a").context());
+        ["a", "b", "c"].into_iter().for_each(|to| shards.repair("b", to, other.held_at("b")));
+        shards.run(Duration::from_secs(5));
+        shards.set_clock(slow, -600_000);
+        shards.run(Duration::from_secs(5));
+        for (from, to) in [("b", "a"), ("c", "b"), ("a", "c")] {
+            let raised = TombstoneGcMessage::RaisedTo { floor: floor.clone(), horizon: WallTime(1_002_000) };
+            shards.in_flight.push_back((node(from), node(to), envelope(&key(), ShardMessage::Collection(raised))));
+        }
+        shards.run(Duration::from_millis(1));
+        shards.release();
+        shards.run(Duration::from_secs(5));
+        assert_eq!(shards.values(), NOTHING, "with a slow clock on {slow}");
+    }
+}
+
+/// Such a peer closes the gaps of a long version vector, which then covers dots that were issued for other keys.
+#[test]
+fn a_peer_that_gets_the_watermark_first_adds_no_dot_range_to_other_keys() {
+    let mut shards = Shards::new();
+    let mut names = (0..).map(|number| Key::new(&format!("other-{number}")).expect("a valid key"));
+    let other = names.find(|key| Position::of(key).slice() == slice()).expect("a key of the same slice");
+    shards.write("a", put(&other, "1"));
+    shards.write("a", put(&key(), "milk"));
+    let (held, mut upto) = (shards.held_at("a"), GcWatermark::new());
+    upto.raise_above(held.context());
+    let seal = TombstoneGcMessage::Seal { request: RequestId(1), layout: shards.rings.id, upto };
+    shards.in_flight.push_back((node("b"), node("a"), envelope(&key(), ShardMessage::Collection(seal))));
+    let closed = crate::fixtures::vector(&[(1, 0, held.context().get(ActorId(1)))]);
+    assert_ne!(&closed, held.context());
+    shards.repair("b", "a", SiblingSet::shown(closed, held.live().map(|(dot, version)| (dot, version.clone()))));
+    shards.run(Duration::from_millis(5));
+    shards.write("a", put(&other, "2"));
+    let set = shards.shards[&node("a")].peek(&other).expect("memory can be read");
+    assert_eq!(set.context().ranges_of(ActorId(1)).count(), 1, "{set:?}");
 }
 
 /// A store crashes between raising its watermark and the following sweep.
