@@ -12,6 +12,7 @@ use super::growth::Growth;
 use super::invariant::Invariant;
 use super::loss_budget::Losses;
 use super::oracle::Oracle;
+use super::outages::Outages;
 use super::rejections::Rejections;
 use super::replications::Replications;
 use super::sessions::Sessions;
@@ -33,6 +34,7 @@ pub(crate) struct Checker {
     pub(super) crdts: CrdtHistories,
     pub(super) excuses: Excuses,
     pub(super) growth: Growth,
+    pub(super) outages: Outages,
     pub(super) rejections: Rejections,
     pub(crate) losses: Losses,
     /// The session histories of the clients, if they are tracked.
@@ -63,6 +65,7 @@ impl Checker {
             crdts: CrdtHistories::default(),
             excuses: Excuses::default(),
             growth: Growth::default(),
+            outages: Outages::default(),
             rejections: Rejections::default(),
             losses: Losses::new(replication),
             sessions: watched.then(Box::default),

@@ -140,6 +140,7 @@ impl Checker {
         self.observe(cluster, event, handling);
         match &event.kind {
             EventKind::Minted { key, dot, request, .. } => self.check_mint(cluster, host, key, *dot, request.is_some()),
+            EventKind::MemberChanged { change } => self.outages.note(&event.node, change, cluster.now),
             EventKind::LeftoverDropped { key } => self.growth.note_handoff(&event.node, key),
             EventKind::TombstoneCollected { key } => self.check_collection(cluster, host, key),
             _ => {}

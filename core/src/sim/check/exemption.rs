@@ -27,6 +27,7 @@ exemptions! {
     UnknownOutcome, "unknown_outcome", "consistency.md": "The write may still take effect.";
     SloppyQuorum, "sloppy_quorum", "consistency.md":
         "by default, a read is not guaranteed to see an acknowledged write";
+    RemovedNode, "removed_node", "consistency.md": "it may serve stale reads to the clients on its side";
     Retry, "retry", "consistency.md": "All attempts count as a single write.";
     LateDuplicate, "late_duplicate", "consistency.md":
         "a duplicate may reach a side that has seen neither the write nor its replacement";

@@ -18,8 +18,9 @@ use crate::time::Time;
 
 impl Checker {
     /// Checks a page like a read: it must reflect every strict write acknowledged before it.
-    pub(crate) fn check_page(&mut self, cluster: &Cluster, page: &ListPage, before: u64) {
-        let strict = self.overlapping();
+    pub(crate) fn check_page(&mut self, cluster: &Cluster, page: &ListPage, listing: &mut OpenListing) {
+        listing.may_be_stale |= self.outages.reads_from_abandoned(cluster, listing.host);
+        let (strict, before) = (self.overlapping() && !listing.may_be_stale, listing.before_page);
         for ListedKey { key, set, .. } in &page.found {
             let slice = Position::of(key).slice();
             // Owners compare only their live dots, so a page may lack the discarded dot of a retried write.
@@ -39,7 +40,10 @@ impl Checker {
         let mut broken: Vec<_> =
             twice.map(|pair| format!("{:?} was returned twice, or out of order", pair[1].0)).into_iter().collect();
         let oracle = &self.oracle;
-        if self.overlapping() {
+        if listing.may_be_stale {
+            let covered = oracle.keys().filter(|key| options.covers(key));
+            covered.for_each(|key| self.excuses.note(Exemption::RemovedNode, key));
+        } else if self.overlapping() {
             let shown = |key: &Key| {
                 listing.found.binary_search_by_key(&options.rank(key), |(key, _)| options.rank(key)).is_ok()
             };

@@ -25,6 +25,7 @@ mod listing;
 mod liveness;
 mod loss_budget;
 mod oracle;
+mod outages;
 mod preference_lists;
 mod rejections;
 mod replication;

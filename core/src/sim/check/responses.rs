@@ -129,10 +129,14 @@ impl Checker {
         let (now, key) = (cluster.now, open.call.key());
         let slice = Position::of(key).slice();
         let forgotten = |dot| cluster.has_forgotten(slice, dot);
-        let strict = self.overlapping() && self.replications.is_strict(open, success, |quorums| quorums.r.get());
+        let is_sloppy = !self.replications.is_strict(open, success, |quorums| quorums.r.get());
+        let coordinator = cluster.index(&success.coordinator);
+        let is_abandoned = coordinator.is_some_and(|host| self.outages.reads_from_abandoned(cluster, host));
+        let strict = self.overlapping() && !is_sloppy && !is_abandoned;
         let read = ReadResult { key, set: &success.set, strict, before: open.before };
         let stale = self.oracle.check_read(now, ReadResult { strict: self.overlapping(), ..read }, forgotten);
-        let stale = stale.filter(|_| !self.excuses.excuse(key, &[(Exemption::SloppyQuorum, !strict)]));
+        let exemptions = [(Exemption::SloppyQuorum, is_sloppy), (Exemption::RemovedNode, is_abandoned)];
+        let stale = stale.filter(|_| !self.excuses.excuse(key, &exemptions));
         self.report(stale);
         self.check_crdt(cluster, key, &success.set, Some(if strict { open.before } else { 0 }), open.began);
         if cluster.setting.strategies.of(key) == Strategy::Lww {

@@ -81,6 +81,8 @@ pub(crate) struct OpenListing {
     pub(crate) before: u64,
     /// The number of writes that had been acknowledged when the current page was requested.
     pub(crate) before_page: u64,
+    /// True if a page may have come from a removed node that the others no longer wait for.
+    pub(crate) may_be_stale: bool,
     pub(crate) found: Vec<(Key, SiblingSet)>,
     pub(crate) failures: u32,
 }

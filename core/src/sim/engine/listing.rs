@@ -42,6 +42,7 @@ impl World {
         let before = self.checker.oracle.acknowledgements();
         let listing = OpenListing {
             turn: 0,
+            may_be_stale: false,
             host: 0,
             from: options.from.first(),
             after: None,
@@ -135,7 +136,7 @@ impl World {
         match &reply.result {
             Ok(page) => {
                 let Some(mut listing) = self.listings.open.remove(&reply.token) else { return };
-                self.checker.check_page(&self.cluster, page, listing.before_page);
+                self.checker.check_page(&self.cluster, page, &mut listing);
                 listing.found.extend(page.found.iter().map(|found| (found.key.clone(), found.set.clone())));
                 listing.failures = 0;
                 if page.upto == Position::MAX {
