@@ -10,6 +10,7 @@ use super::{RoutingSnapshot, ToShard};
 use crate::causality::ContextSecret;
 use crate::hash::StableHasher;
 use crate::id::{ActorId, NodeId};
+use crate::layout::Rings;
 use crate::membership::{Member, Membership, State};
 use crate::sorted::{SortedMap, SortedSet};
 use crate::storage::Storage;
@@ -39,11 +40,8 @@ impl RoutingPublisher {
         }
         let is_down = |member: &&Member| matches!(member.state, State::Dead | State::Left);
         let down: SortedSet<NodeId> = membership.records().filter(is_down).map(|member| member.node.clone()).collect();
-        // If the layout names another store, the node has rejoined, and the layout has overtaken the member list.
-        let is_current =
-            |member: &Member| rings.layout().role(&member.node).is_none_or(|role| role.store == member.actor);
-        let left = membership.records().filter(|member| member.state == State::Left && is_current(member));
-        let left: SortedMap<NodeId, ActorId> = left.map(|member| (member.node.clone(), member.actor)).collect();
+        let left = membership.records().filter(|member| member.state == State::Left);
+        let left = RoutingSnapshot::still_left(rings, left.map(|member| (member.node.clone(), member.actor)));
         let current = membership.records().map(|member| (member.actor, member.node.clone()));
         let issuers: BTreeMap<ActorId, NodeId> = stores.actors().chain(current).collect();
         let mut hasher = StableHasher::new();
@@ -68,5 +66,16 @@ impl RoutingPublisher {
             issuers,
         };
         context.notify_shards(ToShard::RoutingSnapshot(Arc::new(routing)));
+    }
+}
+
+impl RoutingSnapshot {
+    /// Returns the nodes that have left according to the member list, except those for which the layout names another
+    /// store. They have rejoined, and the layout has overtaken the member list.
+    pub(crate) fn still_left(
+        rings: &Rings,
+        left: impl Iterator<Item = (NodeId, ActorId)>,
+    ) -> SortedMap<NodeId, ActorId> {
+        left.filter(|(node, store)| rings.layout().role(node).is_none_or(|role| role.store == *store)).collect()
     }
 }

@@ -30,7 +30,7 @@ fn owners_that_left_and_rejoined_with_a_new_store_are_still_sources() {
         unreachable!("it is a routing snapshot");
     };
     let mut stale = Arc::into_inner(stale).expect("it is not shared");
-    stale.left = owners.into_iter().map(|name| (node(name), ActorId(9))).collect();
+    stale.left = RoutingSnapshot::still_left(&cluster.rings, owners.into_iter().map(|name| (node(name), ActorId(9))));
     cluster.notify("a", ToShard::RoutingSnapshot(Arc::new(stale)));
     cluster.run(10_000);
     assert!(!cluster.shards[&node("a")].context.is_synced_under_newest(Position::of(&key).slice()));
