@@ -213,7 +213,9 @@ impl<S: Storage> Context<S> {
             return Ok(before);
         }
         planted!(self.bugs(), KeepNewest, merged = merged.collapsed());
-        self.drop_deleted_duplicates(&mut merged);
+        if merged.len() > 1 && !self.may_be_agreed(Position::of(key), &merged, &before, &set) {
+            self.drop_deleted_duplicates(&mut merged);
+        }
         self.prune_idempotency_keys(&mut merged);
         self.fold(key, &mut merged);
         if merged == before {
@@ -228,6 +230,17 @@ impl<S: Storage> Context<S> {
         }
         self.report_conflict(key, &before, &merged);
         Ok(merged)
+    }
+
+    /// Returns true if the owners may have agreed on a watermark while they held exactly the versions of `merged`. Only
+    /// a write may then remove one: this store would collect the rest at once, and no other would learn of the removal.
+    fn may_be_agreed(&self, at: Position, merged: &SiblingSet, held: &SiblingSet, incoming: &SiblingSet) -> bool {
+        let dots = || merged.live().map(|(dot, _)| dot);
+        let has_all = |set: &SiblingSet| dots().all(|dot| set.contains(dot));
+        match self.has_seen_all(at) {
+            true => has_all(held) && dots().all(|dot| self.is_sealed(at.slice(), dot)),
+            false => has_all(held) || has_all(incoming),
+        }
     }
 
     /// Returns true if every node recognises a deleted write by the idempotency key in the delete's context.
