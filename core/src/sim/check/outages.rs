@@ -19,7 +19,7 @@ impl Outages {
     pub(super) fn note(&mut self, observer: &NodeId, change: &Change, now: Time) {
         match change.kind {
             ChangeKind::Died => {
-                _ = self.0.entry(change.node.clone()).or_default().insert(observer.clone(), (now, None))
+                _ = self.0.entry(change.node.clone()).or_default().insert(observer.clone(), (now, None));
             }
             ChangeKind::Revived => {
                 let outage = self.0.get_mut(&change.node).and_then(|outages| outages.get_mut(observer));
