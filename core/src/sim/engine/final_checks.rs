@@ -116,7 +116,7 @@ impl World {
                     self.run_until(self.cluster.now + STRIDE);
                 }
             }
-            if !has_response {
+            if !has_response && !self.cluster.hosts[host].left {
                 let node = self.cluster.host_name(host);
                 let detail = format!("{node} failed to write a strong key within {RESPONSE_TIMEOUT:?}");
                 return self.checker.breaks(Invariant::StrongKeysAnswer, self.cluster.now, detail);
@@ -247,11 +247,18 @@ impl World {
     /// Checks that every key can be read, rotating through the nodes. Each response is checked on arrival.
     fn read_everything(&mut self) {
         let keys: Vec<Key> = self.checker.oracle.keys().cloned().collect();
-        let present = self.present_hosts();
         for (number, key) in keys.into_iter().enumerate() {
-            let at = present[number % present.len()];
             let get = ClientOperation::Get { key: key.clone() };
-            if let Err(reason) = self.retry_until_success(at, &get) {
+            let (at, result) = loop {
+                let present = self.present_hosts();
+                let at = present[number % present.len()];
+                let result = self.retry_until_success(at, &get);
+                // A removal that an operator requested at the very end of the run may complete only now.
+                if result.is_ok() || !self.cluster.hosts[at].left {
+                    break (at, result);
+                }
+            };
+            if let Err(reason) = result {
                 let detail = format!("{} fails to read {key:?}: {reason}", self.cluster.host_name(at));
                 self.checker.breaks(Invariant::HealedCoreProgresses, self.cluster.now, detail);
             }
