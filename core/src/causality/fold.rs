@@ -27,8 +27,8 @@ impl SiblingSet {
     /// removes retired actors whose dots all owners have superseded.
     ///
     /// `me` is the actor of the store that holds the set. Gaps of another actor that still issues dots are left for
-    /// that actor to close: its store may not have received the watermark yet, and would mistake the closed gap for
-    /// writes that it has lost. Only a long set closes them regardless.
+    /// that actor to close: its store may not have received the watermark yet, and an earlier release would mistake
+    /// the closed gap for writes that it has lost. Only a long set closes them regardless.
     #[doc(alias = "prune")]
     pub fn fold(&mut self, watermark: &GcWatermark, me: ActorId, issues: impl Fn(ActorId) -> bool) {
         let is_long = self.is_long();
