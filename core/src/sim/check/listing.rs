@@ -19,9 +19,13 @@ use crate::time::Time;
 impl Checker {
     /// Checks a page like a read: it must reflect every strict write acknowledged before it.
     pub(crate) fn check_page(&mut self, cluster: &Cluster, page: &ListPage, listing: &mut OpenListing) {
-        listing.may_be_stale |= self.outages.reads_from_abandoned(cluster, listing.host);
-        let (strict, before) = (self.overlapping() && !listing.may_be_stale, listing.before_page);
+        let covered = self.oracle.keys().filter(|key| listing.options.covers(key));
+        for key in covered.filter(|key| self.outages.routes_to_abandoned(cluster, listing.host, key)) {
+            self.excuses.note(Exemption::RemovedNode, key);
+            listing.may_be_stale.insert(key.clone());
+        }
         for ListedKey { key, set, .. } in &page.found {
+            let (strict, before) = (self.overlapping() && !listing.may_be_stale.contains(key), listing.before_page);
             let slice = Position::of(key).slice();
             // Owners compare only their live dots, so a page may lack the discarded dot of a retried write.
             let forgotten = |dot| cluster.has_forgotten(slice, dot) || self.oracle.is_live_in(key, dot, set);
@@ -40,14 +44,11 @@ impl Checker {
         let mut broken: Vec<_> =
             twice.map(|pair| format!("{:?} was returned twice, or out of order", pair[1].0)).into_iter().collect();
         let oracle = &self.oracle;
-        if listing.may_be_stale {
-            let covered = oracle.keys().filter(|key| options.covers(key));
-            covered.for_each(|key| self.excuses.note(Exemption::RemovedNode, key));
-        } else if self.overlapping() {
+        if self.overlapping() {
             let shown = |key: &Key| {
                 listing.found.binary_search_by_key(&options.rank(key), |(key, _)| options.rank(key)).is_ok()
             };
-            for key in oracle.keys().filter(|key| options.covers(key)) {
+            for key in oracle.keys().filter(|key| options.covers(key) && !listing.may_be_stale.contains(key)) {
                 let last_writer_wins = cluster.setting.strategies.of(key) == Strategy::Lww;
                 let may_expire = |dot, deadline| self.may_expire_in_lists(cluster, key, dot, deadline);
                 match shown(key) {

@@ -3,7 +3,8 @@
 use alloc::collections::BTreeMap;
 use core::time::Duration;
 
-use crate::id::NodeId;
+use crate::hash::Position;
+use crate::id::{Key, NodeId};
 use crate::membership::{Change, ChangeKind};
 use crate::sim::world::{Cluster, HostIndex};
 use crate::time::Time;
@@ -29,14 +30,19 @@ impl Outages {
         }
     }
 
-    /// Returns true if a host still routes reads to a running node that was removed, and that others considered dead
-    /// for so long that they no longer wait for it.
-    pub(super) fn reads_from_abandoned(&self, cluster: &Cluster, host: HostIndex) -> bool {
-        let (Some(control), Some(newest)) = (cluster.hosts[host].control(), cluster.rings()) else { return false };
+    /// Returns true if a running node was removed, and others considered it dead for so long that they no longer wait
+    /// for it.
+    pub(super) fn is_abandoned(&self, cluster: &Cluster, node: &NodeId) -> bool {
         let is_long = |(start, end): &(Time, Option<Time>)| end.unwrap_or(cluster.now).since(*start) >= ABANDONED_AFTER;
-        let is_running =
-            |node: &NodeId| cluster.index(node).is_some_and(|host| cluster.hosts[host].control().is_some());
-        let mut removed = control.rings().layout().owners().filter(|node| !newest.layout().is_owner(node));
-        removed.any(|node| is_running(node) && self.0.get(node).is_some_and(|outages| outages.values().any(is_long)))
+        self.0.get(node).is_some_and(|outages| outages.values().any(is_long))
+            && cluster.rings().is_some_and(|newest| !newest.layout().is_owner(node))
+            && cluster.index(node).is_some_and(|host| cluster.hosts[host].control().is_some())
+    }
+
+    /// Returns true if a host still routes the reads of a key to an abandoned node.
+    pub(super) fn routes_to_abandoned(&self, cluster: &Cluster, host: HostIndex, key: &Key) -> bool {
+        let (Some(control), at) = (cluster.hosts[host].control(), Position::of(key)) else { return false };
+        let owners = control.rings().reading(at.slice()).ring.preference_list(at).primaries();
+        owners.iter().any(|node| self.is_abandoned(cluster, node))
     }
 }

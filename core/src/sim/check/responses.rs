@@ -130,13 +130,12 @@ impl Checker {
         let slice = Position::of(key).slice();
         let forgotten = |dot| cluster.has_forgotten(slice, dot);
         let is_sloppy = !self.replications.is_strict(open, success, |quorums| quorums.r.get());
-        let coordinator = cluster.index(&success.coordinator);
-        let is_abandoned = coordinator.is_some_and(|host| self.outages.reads_from_abandoned(cluster, host));
-        let strict = self.overlapping() && !is_sloppy && !is_abandoned;
+        let is_abandoned = success.answers.successful.iter().any(|node| self.outages.is_abandoned(cluster, node));
+        let is_excused = self.excuses.excuse(key, &[(Exemption::RemovedNode, is_abandoned && !is_sloppy)]);
+        let strict = self.overlapping() && !is_sloppy && !is_excused;
         let read = ReadResult { key, set: &success.set, strict, before: open.before };
         let stale = self.oracle.check_read(now, ReadResult { strict: self.overlapping(), ..read }, forgotten);
-        let exemptions = [(Exemption::SloppyQuorum, is_sloppy), (Exemption::RemovedNode, is_abandoned)];
-        let stale = stale.filter(|_| !self.excuses.excuse(key, &exemptions));
+        let stale = stale.filter(|_| !is_excused && !self.excuses.excuse(key, &[(Exemption::SloppyQuorum, is_sloppy)]));
         self.report(stale);
         self.check_crdt(cluster, key, &success.set, Some(if strict { open.before } else { 0 }), open.began);
         if cluster.setting.strategies.of(key) == Strategy::Lww {

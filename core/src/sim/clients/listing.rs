@@ -1,5 +1,6 @@
 //! Clients that list eventual keys page by page, rotating through some nodes.
 
+use alloc::collections::BTreeSet;
 use alloc::string::String;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
@@ -81,8 +82,8 @@ pub(crate) struct OpenListing {
     pub(crate) before: u64,
     /// The number of writes that had been acknowledged when the current page was requested.
     pub(crate) before_page: u64,
-    /// True if a page may have come from a removed node that the others no longer wait for.
-    pub(crate) may_be_stale: bool,
+    /// The keys that may have been read from a removed node that the others no longer wait for.
+    pub(crate) may_be_stale: BTreeSet<Key>,
     pub(crate) found: Vec<(Key, SiblingSet)>,
     pub(crate) failures: u32,
 }

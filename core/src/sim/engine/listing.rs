@@ -1,5 +1,6 @@
 //! Carries the page requests of listings to the nodes, and their responses back.
 
+use alloc::collections::BTreeSet;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 use core::time::Duration;
@@ -42,7 +43,7 @@ impl World {
         let before = self.checker.oracle.acknowledgements();
         let listing = OpenListing {
             turn: 0,
-            may_be_stale: false,
+            may_be_stale: BTreeSet::new(),
             host: 0,
             from: options.from.first(),
             after: None,

@@ -18,7 +18,7 @@ use super::invariant::Invariant;
 use super::verdict::Violation;
 use crate::causality::{CrdtType, Dot, SiblingSet, VersionVector};
 use crate::change::{Change, Edit, Expiry, Text};
-use crate::id::{Key, Token};
+use crate::id::{Key, RequestKey, Token};
 use crate::sim::ClientOperation;
 use crate::sim::clients::ClientCall;
 use crate::time::{Time, WallTime};
@@ -71,6 +71,8 @@ struct Write {
     context: Option<Arc<Shown>>,
     /// True if a replica rejected a dot of the key meanwhile, so that others may have seen it under an earlier dot.
     may_have_two_dots: bool,
+    /// What any coordinator has replaced under its idempotency key. The response shows that of only one.
+    replaced_by_attempts: VersionVector,
     acknowledgement: Option<Acknowledgement>,
 }
 
@@ -237,7 +239,8 @@ impl CrdtHistories {
                 history.writes.values().any(|earlier| Arc::ptr_eq(&earlier.call, call) && earlier.may_have_two_dots);
             let (items, call) = (items_of(call), call.clone());
             history.items.extend(items.iter().cloned());
-            let write = Write { call, began, items, context, may_have_two_dots, acknowledgement: None };
+            let (replaced_by_attempts, acknowledgement) = (VersionVector::new(), None);
+            let write = Write { call, began, items, context, may_have_two_dots, replaced_by_attempts, acknowledgement };
             history.writes.insert(token, Arc::new(write));
         }
         true
@@ -253,6 +256,13 @@ impl CrdtHistories {
         let writes = self.0.get_mut(key).into_iter().flat_map(|history| history.writes.values_mut());
         let open = writes.filter(|write| write.acknowledgement.is_none());
         open.for_each(|write| Arc::make_mut(write).may_have_two_dots = true);
+    }
+
+    /// Records that a coordinator has minted a dot for a write with an idempotency key.
+    pub(super) fn mint(&mut self, key: &Key, request: RequestKey, replaces: &VersionVector) {
+        let writes = self.0.get_mut(key).into_iter().flat_map(|history| history.writes.values_mut());
+        let attempts = writes.filter(|write| write.call.options.request_key == Some(request));
+        attempts.for_each(|write| _ = Arc::make_mut(write).replaced_by_attempts.merge(replaces));
     }
 
     /// Records what the context of a response covers: all values of a read, the CRDT of a change, or a put's own value.

@@ -14,12 +14,13 @@ use crate::sim::world::true_wall;
 use crate::time::Time;
 
 /// The exemptions, in the order in which they are tried. Each only adds to what a read may return.
-const EXEMPTIONS: [Exemption; 5] = [
+const EXEMPTIONS: [Exemption; 6] = [
     Exemption::UnknownOutcome,
     Exemption::LastWriterWins,
     Exemption::LateTtlChange,
     Exemption::ClockSkew,
     Exemption::SecondDot,
+    Exemption::Retry,
 ];
 
 /// Returns the invariant that is violated if a read shows an item so many times. If an exemption prevents that, it is
@@ -102,7 +103,8 @@ impl<'a> History<'a> {
             is_lww || other.context.as_ref().is_none_or(|shown| shown.get(item).is_some_and(|times| *times > 0));
         let may_have_seen =
             other.acknowledgement.as_ref().zip(write.acknowledgement.as_ref()).is_none_or(|(theirs, own)| {
-                theirs.at >= own.written_after && (is_ambiguous || theirs.seen.covers(own.dot))
+                let is_seen_by_attempt = self.allows(Exemption::Retry) && other.replaced_by_attempts.covers(own.dot);
+                theirs.at >= own.written_after && (is_ambiguous || theirs.seen.covers(own.dot) || is_seen_by_attempt)
             });
         other.removes(item) && is_covered && may_have_seen
     }
