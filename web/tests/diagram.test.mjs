@@ -141,6 +141,8 @@ describe("the space-time diagram", () => {
           await drawn(page);
         }
         const lit = await picture();
+        // A busy machine pauses so late that the write has left the window.
+        if (lit === calm) await page.getByRole("button", { name: "Earlier (Page up)" }).click();
         await page.locator(".app h1").hover();
         await drawn(page);
         return lit !== calm && (await picture()) === calm;
