@@ -87,6 +87,11 @@ impl<S: Storage> Context<S> {
     pub(in crate::shard) fn notice_unstored(&mut self) {
         let Some((key, _)) = self.unstored.take() else { return };
         planted!(self.bugs(), RememberRefused, return);
+        self.note_incomplete(key);
+    }
+
+    /// Records that the key's row may lack any of the dots issued so far.
+    fn note_incomplete(&mut self, key: Key) {
         let issued = self.issuers[Position::of(&key).slice()].issued();
         self.incomplete.insert(key, issued);
         if self.incomplete.len() > limits::UNSTORED_KEYS_MAX {
@@ -118,6 +123,10 @@ impl<S: Storage> Context<S> {
         let watermark = self.marks.get(slice).map_or(0, |marks| marks.watermark.get(actor));
         let ignored = if lacks_version { watermark } else { sealed };
         issuer.observe(&known, set.context(), ignored.max(self.incomplete.get(key).copied().unwrap_or(0)));
+        // A store that has handed the key off has dropped its later dots too, and may not have pulled them again.
+        if !known.descends_for(actor, set.context()) && !self.has_seen_all(Position::of(key)) {
+            self.note_incomplete(key.clone());
+        }
     }
 
     /// Notifies the control plane if a set contains dots of this store that it has no record of issuing. That means the

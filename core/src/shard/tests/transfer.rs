@@ -133,3 +133,34 @@ fn in_flight_requests_get_a_reply_when_a_store_joins_another_cluster() {
     cluster.run(10_000);
     assert_eq!(cluster.shards[&node("a")].requests_in_flight(), 0);
 }
+
+/// It has dropped the key with its own dots, and gets an old replica before it has pulled the key again.
+#[test]
+fn an_owner_that_regains_a_key_does_not_cover_its_own_earlier_write() {
+    let (mut cluster, key) = start(&["a", "b", "c", "d"]);
+    let write = |cluster: &mut Cluster, value, context| {
+        cluster.send_request("a", of(3, Request::write(key.clone(), Some(Value::json(value)), Some(context))))
+    };
+    let first = cluster.send_request("a", of(3, put(&key, "1"))).expect("it is written");
+    write(&mut cluster, "2", first.context.clone()).expect("it is written");
+    let mut floor = crate::causality::GcWatermark::new();
+    floor.raise_above(first.set.context());
+    let raised = ShardMessage::Collection(crate::message::TombstoneGcMessage::Raised { floor });
+    for name in ["a", "b", "c", "d"] {
+        cluster.step(name, Input::Message { from: node("e"), envelope: envelope(&key, raised.clone()) });
+    }
+
+    let removal = Change::Remove { node: node("a"), why: crate::layout::ExclusionReason::Removed };
+    cluster.begin_change(cluster.rings.layout().with(&[removal], &cluster.config.cluster).expect("others are left"));
+    cluster.run(5_000);
+    cluster.end_change();
+    cluster.run(5_000);
+    assert!(cluster.holds("a", &key).is_empty());
+
+    cluster.loses = |message| matches!(message, ShardMessage::Pull { .. });
+    cluster.begin_change(cluster.with_owner("a"));
+    let repair = ShardMessage::Repair { layout: cluster.rings.id, key: key.clone(), set: first.set };
+    cluster.step("a", Input::Message { from: node("b"), envelope: envelope(&key, repair) });
+    write(&mut cluster, "3", first.context).expect("it is written");
+    assert_eq!(cluster.holds("b", &key).len(), 2, "{:?}", cluster.holds("b", &key));
+}
