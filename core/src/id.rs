@@ -188,6 +188,10 @@ text_name!(
     Zone, "a zone", limits::NODE_ID_BYTES_MAX, "A-Z a-z 0-9 . _ -", is_name_character
 );
 text_name!(
+    /// The name of a region: a group of nodes, such as a datacenter, that has a ring of its own.
+    Region, "a region", limits::NODE_ID_BYTES_MAX, "A-Z a-z 0-9 . _ -", is_name_character
+);
+text_name!(
     /// The operator's name for the cluster. Nodes with different cluster names reject each other.
     ClusterName, "a cluster name", limits::NODE_ID_BYTES_MAX, "A-Z a-z 0-9 . _ -", is_name_character
 );
@@ -195,6 +199,12 @@ text_name!(
     /// The user-chosen name of an event or query: 1 to 128 bytes.
     EventName, "an event name", limits::EVENT_NAME_BYTES_MAX, "no control characters", |c| !c.is_control()
 );
+
+impl Default for Region {
+    fn default() -> Self {
+        Self::new("default").expect("a good name")
+    }
+}
 
 macro_rules! wide_id {
     ($(#[$doc:meta])* $name:ident) => {

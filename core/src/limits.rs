@@ -94,6 +94,15 @@ pub const LAYOUTS_ACTIVE_MAX: usize = 4;
 pub const LAYOUTS_MAX: usize = 8;
 /// Most stores that are remembered as excluded.
 pub const EXCLUSIONS_MAX: usize = 1_000;
+/// Most regions of a cluster.
+pub const REGIONS_MAX: usize = 3;
+/// Most anti-entropy turns of a slice from one comparison with the other regions to the next.
+pub(crate) const REMOTE_EXCHANGE_TURNS: u8 = 10;
+/// Most keys in a page of the outbox.
+pub(crate) const OUTBOX_PAGE_ROWS_MAX: u32 = 64;
+/// Most pushes of a shard in flight, and their bytes, at which a new write is still sent to the other regions at once.
+pub(crate) const EAGER_PUSHES_MAX: usize = 1_024;
+pub(crate) const EAGER_PUSH_BYTES_MAX: u64 = 1_024 * 1_024;
 /// Most tags of a member.
 pub const TAGS_MAX: usize = 16;
 /// Longest name or value of a tag, in bytes.

@@ -8,10 +8,10 @@ use core::num::NonZeroU16;
 use serde::{Deserialize, Serialize};
 
 use super::terms::ReplicationTerms;
-use super::{Exclusion, ExclusionReason, Group, Layout, Role};
+use super::{Exclusion, ExclusionReason, Group, Layout, RegionError, Role};
 use crate::cluster_version::ClusterVersion;
 use crate::config::{ClusterConfig, ConfigError, Replication, Strategies, Strategy};
-use crate::id::{ActorId, NodeId, Zone};
+use crate::id::{ActorId, NodeId, Region, Zone};
 use crate::limits;
 use crate::ring::Place;
 
@@ -75,6 +75,26 @@ pub enum Change {
     Group(Group),
 }
 
+/// One change to the regions of a layout. Needs [`ClusterVersion::REGIONS`].
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+#[non_exhaustive]
+pub enum RegionChange {
+    /// Adds a region. The node that handles the request admits the region's live members with it.
+    Add(Region),
+    /// Removes a region with all its owners.
+    Remove(Region),
+    /// Makes a region the home region, which gets the most Raft voters.
+    MoveHome(Region),
+    /// Renames a region. No data moves.
+    Rename {
+        /// The current name.
+        from: Region,
+        /// The new name.
+        to: Region,
+    },
+}
+
 /// Everything that one layout version changes.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
@@ -83,17 +103,49 @@ pub struct ChangeSet {
     pub changes: Vec<Change>,
     /// The new N, R and W; `None` keeps them. Needs [`ClusterVersion::REPLICATION`].
     pub replication: Option<Replication>,
+    /// The changes to the regions, applied in order before the others.
+    pub regions: Vec<RegionChange>,
+    /// The regions of the nodes that `changes` admits. A node that is not listed returns to its former region, or else
+    /// joins the home region.
+    pub(crate) placements: Vec<(NodeId, Region)>,
 }
 
 impl From<Vec<Change>> for ChangeSet {
     fn from(changes: Vec<Change>) -> Self {
-        Self { changes, replication: None }
+        Self { changes, ..Self::default() }
     }
 }
 
 impl From<Replication> for ChangeSet {
     fn from(replication: Replication) -> Self {
-        Self { changes: Vec::new(), replication: Some(replication) }
+        Self { replication: Some(replication), ..Self::default() }
+    }
+}
+
+impl From<RegionChange> for ChangeSet {
+    fn from(change: RegionChange) -> Self {
+        Self { regions: Vec::from([change]), ..Self::default() }
+    }
+}
+
+/// The reason why a [`ChangeSet`] is invalid. Nothing was changed.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum PlanError {
+    /// A reason that does not concern regions.
+    #[error(transparent)]
+    Change(#[from] ChangeError),
+    /// A reason that concerns regions.
+    #[error(transparent)]
+    Region(#[from] RegionError),
+}
+
+impl From<PlanError> for ChangeError {
+    /// For interfaces that cannot describe a [`RegionError`]. Plan a change first to get its reason.
+    fn from(error: PlanError) -> Self {
+        match error {
+            PlanError::Change(error) => error,
+            PlanError::Region(_) => Self::Nothing,
+        }
     }
 }
 
@@ -218,21 +270,29 @@ impl Layout {
     /// # Errors
     /// Returns [`ChangeError`] if a change is invalid or the changes have no effect.
     pub fn with(&self, changes: &[Change], cluster: &ClusterConfig) -> Result<Self, ChangeError> {
-        self.with_all(&changes.to_vec().into(), cluster)
+        Ok(self.with_all(&changes.to_vec().into(), cluster)?)
     }
 
-    /// Like [`Self::with`], for changes that may include the replication.
+    /// Like [`Self::with`], for changes that may include the replication and the regions.
     ///
     /// # Errors
-    /// Returns [`ChangeError`] if a change is invalid or the changes have no effect.
-    pub fn with_all(&self, set: &ChangeSet, cluster: &ClusterConfig) -> Result<Self, ChangeError> {
+    /// Returns [`PlanError`] if a change is invalid or the changes have no effect.
+    pub fn with_all(&self, set: &ChangeSet, cluster: &ClusterConfig) -> Result<Self, PlanError> {
         let mut next = self.clone();
+        for change in &set.regions {
+            next.change_region(change)?;
+            next.removals_of(change).iter().try_for_each(|removal| next.apply_change(removal, cluster))?;
+        }
         set.changes.iter().try_for_each(|change| next.apply_change(change, cluster))?;
+        for (node, region) in &set.placements {
+            next.place_in(node, next.region_id(region).ok_or_else(|| RegionError::Unknown(region.clone()))?);
+        }
         set.replication.into_iter().try_for_each(|replication| next.set_replication(replication, cluster))?;
-        next.into_successor_of(self, cluster)
+        next.check_regions(self)?;
+        Ok(next.into_successor_of(self, cluster)?)
     }
 
-    /// Returns the next version, with the owners and the replication of an earlier one.
+    /// Returns the next version, with the owners, the regions and the replication of an earlier one.
     ///
     /// # Errors
     /// Returns [`ChangeError::Nothing`] if those are the current ones.
@@ -250,8 +310,9 @@ impl Layout {
         }
         next.excluded.retain(|node, _| !earlier.roles.contains_key(node));
         next.set_replication(earlier.replication(cluster), cluster)?;
+        next.revert_regions(earlier);
         let mut back = next.into_successor_of(self, cluster)?;
-        back.terms.assign(earlier.terms.assignment().cloned());
+        earlier.region_ids().for_each(|region| back.terms.assign(region, earlier.terms.assignment(region).cloned()));
         Ok(back)
     }
 
@@ -260,15 +321,26 @@ impl Layout {
     /// # Errors
     /// Returns [`ChangeError`] if a change is invalid.
     pub fn forced(&self, changes: &[Change], cluster: &ClusterConfig) -> Result<Self, ChangeError> {
+        self.forced_at(None, changes, cluster)
+    }
+
+    /// Like [`Self::forced`]. If the home region loses all its owners, the region of `node` takes its place.
+    pub(crate) fn forced_at(
+        &self,
+        node: Option<&NodeId>,
+        changes: &[Change],
+        cluster: &ClusterConfig,
+    ) -> Result<Self, ChangeError> {
         let mut next = self.clone();
         changes.iter().try_for_each(|change| next.apply_change(change, cluster))?;
+        next.prune_regions(node);
         next.epoch = self.epoch.saturating_add(1);
         next.version = self.version.saturating_add(1);
         if !next.group().is_some_and(|group| group.is_open) {
             // Other nodes may have opened a group unknown to this node, so never bootstrap a second one automatically.
             next.terms.set_group(Group::default());
         }
-        next.assign(cluster, self.terms.assignment());
+        next.assign(cluster, Some(self));
         Ok(next)
     }
 
@@ -281,13 +353,15 @@ impl Layout {
         }
         self.version = before.version.saturating_add(1);
         self.forget_exclusions();
-        self.assign(cluster, before.terms.assignment());
+        self.prune_regions(None);
+        self.assign(cluster, Some(before));
         Ok(self)
     }
 
     fn apply_change(&mut self, change: &Change, cluster: &ClusterConfig) -> Result<(), ChangeError> {
         match change {
             Change::Admit { node, role } => {
+                self.place_in(node, self.region_id_of(node));
                 self.excluded.remove(node);
                 let place = self.roles.get(node).map(|role| role.place.clone());
                 let place = place.unwrap_or_else(|| self.free_place(node));
@@ -307,6 +381,7 @@ impl Layout {
                 let role = self.roles.remove(old).ok_or_else(|| ChangeError::NotAnOwner(old.clone()))?;
                 self.excluded.insert(old.clone(), Exclusion { store: role.store, why: ExclusionReason::Removed });
                 self.excluded.remove(new);
+                self.place_in(new, self.region_id_of(old));
                 self.roles.insert(new.clone(), Role { store: *store, ..role });
             }
             Change::Adjust { node, zone, weight } => {

@@ -5,7 +5,7 @@ use alloc::vec::Vec;
 use core::num::NonZeroU8;
 
 use super::rings::cuts;
-use super::{Active, Change, ExclusionReason, History, Layout, Remedy, Rings, bit};
+use super::{Active, Change, ExclusionReason, History, Layout, RegionId, Regional, Remedy, Rings, bit};
 use crate::config::{ClusterConfig, Replication};
 use crate::hash::{Position, Slice};
 use crate::id::NodeId;
@@ -40,13 +40,21 @@ impl LayoutSnapshot {
     #[must_use]
     pub fn blockers(&self) -> Vec<NodeId> {
         let is_complete = self.history.is_settled() && self.unsynced().next().is_none();
-        if is_complete || self.down.is_empty() { Vec::new() } else { self.blockers_towards(self.history.newest()) }
+        if is_complete || self.down.is_empty() {
+            Vec::new()
+        } else {
+            self.blockers_towards(self.history.newest_regional())
+        }
     }
 
     /// Returns the down nodes that would block a change to `next`.
     #[must_use]
     pub fn blockers_of(&self, next: &Layout) -> Vec<NodeId> {
-        if self.down.is_empty() { Vec::new() } else { self.blockers_towards(&Active::new(next.clone(), &self.cluster)) }
+        if self.down.is_empty() {
+            Vec::new()
+        } else {
+            self.blockers_towards(&Regional::new(next.clone(), &self.cluster))
+        }
     }
 
     /// Returns the nodes that an unblocked rebalancing waits for: owners that are still pulling data, or else former
@@ -94,13 +102,21 @@ impl LayoutSnapshot {
         self.history.layout().owners().filter(|node| self.is_up(node)).filter(lacks)
     }
 
-    fn blockers_towards(&self, target: &Active) -> Vec<NodeId> {
-        let rings = self.history.rings();
+    fn blockers_towards(&self, target: &Regional) -> Vec<NodeId> {
+        let layouts = self.history.active().chain([&target.layout]);
+        let (rings, regions): (_, SortedSet<RegionId>) =
+            (self.history.rings(), layouts.flat_map(Layout::region_ids).collect());
+        let blockers = |region: &RegionId| self.blockers_in(&rings.in_region(*region), target.ring_for(*region));
+        regions.iter().flat_map(blockers).collect::<SortedSet<NodeId>>().into_iter().collect()
+    }
+
+    /// Returns the down nodes that block the rebalancing as one region sees it.
+    fn blockers_in(&self, rings: &Rings, target: &Active) -> Vec<NodeId> {
         let mut blockers = SortedSet::new();
         for slice in Slice::all() {
             let layouts = rings.writing(slice).iter().map(|active| &**active).chain([target]);
             for at in cuts(layouts, slice) {
-                let range = Range { layout_snapshot: self, rings: &rings, target, at };
+                let range = Range { layout_snapshot: self, rings, target, at };
                 let needed = range.needed_for_pulls().chain(range.needed_for_reads()).chain(range.needed_for_fences());
                 blockers.extend(needed.filter(|node| self.down.contains(*node)).cloned());
             }

@@ -9,7 +9,7 @@ use alloc::vec::Vec;
 
 use serde::{Deserialize, Serialize};
 
-use super::{Layout, Role};
+use super::{Layout, RegionId, Role};
 use crate::id::{ActorId, GroupId, NodeId, Zone};
 use crate::sorted::SortedMap;
 
@@ -49,28 +49,36 @@ impl Layout {
         if self.len() >= 5 { 5 } else { self.len().min(3) }
     }
 
-    /// Returns the preferred Raft voters: three owners, or five if there are that many, spread over as many zones as
-    /// possible. Ties go to nodes that are already members.
+    /// Returns the preferred Raft voters: three owners, or five if there are that many. They are spread evenly over the
+    /// regions, and within each over as many zones as possible. Ties go to nodes that are already members.
     pub fn preferred_voters(
         &self,
         is_usable: impl Fn(&NodeId) -> bool,
         is_member: impl Fn(&NodeId) -> bool,
     ) -> Vec<NodeId> {
-        let count = self.voter_count();
         let mut left: Vec<(&NodeId, &Role)> = self.roles().filter(|(node, _)| is_usable(node)).collect();
-        let mut zones: SortedMap<&Zone, usize> = SortedMap::new();
+        let mut zones: SortedMap<(RegionId, &Zone), usize> = SortedMap::new();
         let mut chosen = Vec::new();
-        while chosen.len() < count {
-            let rank =
-                |(node, role): &(&NodeId, &Role)| (zones.get(&role.zone).copied().unwrap_or(0), !is_member(node));
-            let best =
-                left.iter().enumerate().min_by_key(|(place, owner)| (rank(owner), *place)).map(|(place, _)| place);
-            let Some(place) = best else { break };
+        for region in self.voter_regions() {
+            let rank = |(node, role): &(&NodeId, &Role)| {
+                (zones.get(&(region, &role.zone)).copied().unwrap_or(0), !is_member(node))
+            };
+            let local = left.iter().enumerate().filter(|(_, (node, _))| self.region_id_of(node) == region);
+            let Some((place, _)) = local.min_by_key(|(place, owner)| (rank(owner), *place)) else { continue };
             let (node, role) = left.remove(place);
-            *zones.entry(&role.zone).or_default() += 1;
+            *zones.entry((region, &role.zone)).or_default() += 1;
             chosen.push(node.clone());
         }
         chosen
+    }
+
+    /// Returns the region of each voter. The regions take turns, the home region first, as far as they have owners. That
+    /// does not depend on which are up, so a partition moves no voter to another region.
+    fn voter_regions(&self) -> Vec<RegionId> {
+        let turns = |region| (0..self.roles_in(region).count()).map(move |turn| (turn, region != self.home(), region));
+        let mut turns: Vec<_> = self.region_ids().flat_map(turns).collect();
+        turns.sort_unstable();
+        turns.into_iter().take(self.voter_count()).map(|(.., region)| region).collect()
     }
 }
 

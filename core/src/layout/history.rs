@@ -16,12 +16,11 @@ use alloc::vec::Vec;
 use serde::{Deserialize, Serialize};
 
 use super::rings::{SLICE_COUNT, slice_index};
-use super::{Active, Layout, LayoutId, MalformedLayout, Rings, Role};
+use super::{Active, Layout, LayoutId, MalformedLayout, Regional, Rings, Role};
 use crate::config::{ClusterConfig, Replication};
 use crate::hash::{Slice, StableHasher};
 use crate::id::{ActorId, NodeId};
 use crate::limits;
-use crate::ring::Ring;
 use crate::sorted::SortedMap;
 
 /// An owner's report of its own rebalancing progress. Only the owner increments `turn`.
@@ -91,7 +90,7 @@ pub struct Progress {
 pub struct History {
     /// Consecutive versions, oldest first; never empty. The first ones may be retired, and kept only because this
     /// node's store is synced under them.
-    chain: Vec<Arc<Active>>,
+    chain: Vec<Arc<Regional>>,
     read_versions: [u64; SLICE_COUNT],
     write_versions: [u64; SLICE_COUNT],
     trackers: SortedMap<NodeId, Tracker>,
@@ -111,7 +110,7 @@ impl History {
     #[must_use]
     pub fn begin(layout: Layout, cluster: &ClusterConfig) -> Self {
         let version = layout.version();
-        let chain = alloc::vec![Active::new(layout, cluster)];
+        let chain = alloc::vec![Regional::new(layout, cluster)];
         Self {
             chain,
             read_versions: [version; SLICE_COUNT],
@@ -137,7 +136,7 @@ impl History {
         }
         let point = |index: usize| row.points[index];
         let mut history = Self {
-            chain: row.chain.into_iter().map(|layout| Active::new(layout, cluster)).collect(),
+            chain: row.chain.into_iter().map(|layout| Regional::new(layout, cluster)).collect(),
             read_versions: core::array::from_fn(|index| point(index).0),
             write_versions: core::array::from_fn(|index| point(index).1),
             trackers: SortedMap::new(),
@@ -160,9 +159,13 @@ impl History {
         }
     }
 
-    /// Returns the newest layout with its ring.
+    /// Returns the newest layout with the ring of its home region.
     #[must_use]
     pub fn newest(&self) -> &Active {
+        self.newest_regional()
+    }
+
+    pub(crate) fn newest_regional(&self) -> &Regional {
         self.chain.last().expect("a chain is never empty")
     }
 
@@ -182,7 +185,7 @@ impl History {
         self.active_chain().iter().map(|active| &active.layout)
     }
 
-    fn active_chain(&self) -> &[Arc<Active>] {
+    fn active_chain(&self) -> &[Arc<Regional>] {
         let oldest = self.oldest_write_version();
         &self.chain[self.chain.partition_point(|active| active.id.version < oldest)..]
     }
@@ -202,7 +205,12 @@ impl History {
         (oldest.version() < self.layout().version()).then_some(oldest)
     }
 
-    /// Returns the routing state.
+    /// Returns the routing state of a node's region.
+    pub(crate) fn rings_for(&self, node: &NodeId) -> Arc<Rings> {
+        Arc::new(self.rings().seen_by(node).into_owned())
+    }
+
+    /// Returns the routing state of the home region.
     #[must_use]
     pub fn rings(&self) -> Arc<Rings> {
         Rings::new(self.chain.clone(), self.read_versions, self.write_versions)
@@ -211,9 +219,9 @@ impl History {
     /// Returns `true` if `rings` is the current routing state.
     #[must_use]
     pub fn is_routed_by(&self, rings: &Rings) -> bool {
-        let same = |(ours, theirs): (&Arc<Active>, &Arc<Active>)| Arc::ptr_eq(ours, theirs);
-        self.chain.len() == rings.chain.len()
-            && self.chain.iter().zip(&rings.chain).all(same)
+        let same = |(ours, theirs): (&Arc<Regional>, &Arc<Regional>)| Arc::ptr_eq(ours, theirs);
+        self.chain.len() == rings.regional.len()
+            && self.chain.iter().zip(&rings.regional).all(same)
             && (self.read_versions, self.write_versions) == (rings.reading, rings.writing)
     }
 
@@ -264,7 +272,7 @@ impl History {
     pub fn append(&mut self, layout: Layout, cluster: &ClusterConfig) {
         let forced = layout.epoch() > self.layout().epoch();
         let version = layout.version();
-        self.chain.push(Active::new(layout, cluster));
+        self.chain.push(Regional::new(layout, cluster));
         if forced {
             // The previous owners may be gone, so stop routing to them.
             self.read_versions = [version; SLICE_COUNT];
@@ -331,7 +339,7 @@ impl History {
     }
 
     fn replace(&mut self, gossip: &LayoutGossip, cluster: &ClusterConfig) {
-        self.chain = gossip.chain.iter().map(|layout| Active::new(layout.clone(), cluster)).collect();
+        self.chain = gossip.chain.iter().map(|layout| Regional::new(layout.clone(), cluster)).collect();
         let first = self.chain.first().map_or(0, |active| active.id.version);
         self.read_versions = [first; SLICE_COUNT];
         self.write_versions = [first; SLICE_COUNT];
@@ -409,7 +417,7 @@ impl History {
             owners.map(|owner| (owner, self.reported(owner, |tracker| tracker.synced))).collect();
         let held_up = synced.iter().filter(|(owner, synced)| **synced != u64::MAX && awaited(owner));
         let held_up: SortedMap<&NodeId, u64> = held_up.map(|(owner, synced)| (*owner, !synced)).collect();
-        slices_where(&self.newest().ring, |owners| {
+        slices_where(self.newest_regional(), |owners| {
             let is_enough = in_at_least(needed.min(owners.len()), owners.iter().map(|owner| synced[&owner]));
             let waits = owners.iter().filter_map(|owner| held_up.get(&owner)).fold(0, |waits, slices| waits | slices);
             is_enough & !waits
@@ -417,13 +425,13 @@ impl History {
     }
 
     /// Returns the slices in which no read under `older` can reach a quorum any more.
-    fn fenced_slices(&self, older: &Active, gone: impl Fn(&NodeId, ActorId) -> bool) -> u64 {
+    fn fenced_slices(&self, older: &Regional, gone: impl Fn(&NodeId, ActorId) -> bool) -> u64 {
         let moved = |owner: &NodeId, role: &Role| {
             if gone(owner, role.store) { u64::MAX } else { self.reported(owner, |tracker| tracker.moved) }
         };
         let moved: SortedMap<&NodeId, u64> =
             older.layout.roles().map(|(owner, role)| (owner, moved(owner, role))).collect();
-        slices_where(&older.ring, |owners| {
+        slices_where(older, |owners| {
             let refusing = owners.len() + 1 - usize::from(older.replication().r.get()).min(owners.len());
             in_at_least(refusing, owners.iter().map(|owner| moved[&owner]))
         })
@@ -482,15 +490,15 @@ fn in_at_least(count: usize, sets: impl Iterator<Item = u64>) -> u64 {
     counted.last().copied().unwrap_or(u64::MAX)
 }
 
-/// Returns the slices in which a condition holds for every list of primaries. `holds_in` returns the slices for one
-/// list.
-fn slices_where(ring: &Ring, holds_in: impl Fn(&[NodeId]) -> u64) -> u64 {
-    ring.primaries_by_slices().fold(u64::MAX, |left, (owners, slices)| {
+/// Returns the slices in which a condition holds for every list of primaries in every region. `holds_in` returns the
+/// slices for one list.
+fn slices_where(layout: &Regional, holds_in: impl Fn(&[NodeId]) -> u64) -> u64 {
+    layout.rings().flat_map(|(_, active)| active.ring.primaries_by_slices()).fold(u64::MAX, |left, (owners, slices)| {
         if left & slices == 0 { left } else { left & (!slices | holds_in(owners)) }
     })
 }
 
-fn is_owner_under(layouts: &[Arc<Active>], node: &NodeId) -> bool {
+fn is_owner_under(layouts: &[Arc<Regional>], node: &NodeId) -> bool {
     layouts.iter().any(|active| active.layout.is_owner(node))
 }
 

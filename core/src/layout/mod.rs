@@ -17,7 +17,8 @@
 //! owner pulls only from such replicas, and phase 3 waits for owners to report phase 2. A chain of several versions
 //! rebalances directly to the newest. A dead owner blocks nothing as long as a quorum remains without it.
 //!
-//! Each layout has its own N, R and W, and every quorum is counted with the numbers of its layout.
+//! Each layout has its own N, R and W, and every quorum is counted with the numbers of its layout. It also has a ring
+//! for each of its `regions`. A slice changes its phase once the condition holds in all of them.
 
 mod change;
 mod forecast;
@@ -25,6 +26,8 @@ mod group;
 mod history;
 mod paxos;
 mod plan;
+mod region_change;
+mod regions;
 mod rings;
 mod terms;
 #[cfg(test)]
@@ -36,13 +39,16 @@ use core::num::NonZeroU16;
 
 use serde::{Deserialize, Serialize};
 
-pub use self::change::{Change, ChangeError, ChangeSet, Remedy};
+pub use self::change::{Change, ChangeError, ChangeSet, PlanError, RegionChange, Remedy};
 pub use self::forecast::LayoutSnapshot;
 pub(crate) use self::forecast::Sources;
 pub use self::group::Group;
 pub use self::history::{History, HistoryRow, LayoutGossip, LayoutGossipDigest, MergeOutcome, Progress, Tracker, bit};
 pub use self::paxos::{Acceptor, Ballot, PaxosMessage, PaxosPayload, Proposal, Step};
 pub use self::plan::{Move, Plan};
+pub use self::regions::RegionError;
+pub(crate) use self::regions::RegionId;
+pub(crate) use self::rings::Regional;
 pub use self::rings::{Active, Rings};
 use self::terms::Terms;
 #[doc(hidden)]
@@ -120,7 +126,7 @@ pub enum MalformedLayout {
         /// The number of owners.
         owners: usize,
     },
-    /// Two owners share a place, or the partition assignment does not match the owners.
+    /// Two owners share a place, or the regions or the partition assignment do not match the owners.
     #[error("a layout in which two owners share a place, or partitions have no owner")]
     Places,
     /// The layout has terms that its cluster version does not support.
@@ -171,34 +177,39 @@ impl Layout {
         self
     }
 
-    /// Assigns the partitions, if the placement has any, moving as few as possible.
-    fn assign(&mut self, cluster: &ClusterConfig, before: Option<&Assignment>) {
-        self.terms.assign(match cluster.placement {
-            Placement::Tokens(_) => None,
-            Placement::Partitions(count) => {
-                Some(Assignment::new(count, self.replication(cluster).n, &self.ring_owners(), before))
-            }
-        });
+    /// Assigns each region's partitions, if the placement has any, moving as few as possible.
+    fn assign(&mut self, cluster: &ClusterConfig, before: Option<&Self>) {
+        self.terms.assign(RegionId::FIRST, None);
+        let Placement::Partitions(count) = cluster.placement else { return };
+        for region in self.region_ids().collect::<Vec<_>>() {
+            let before = before.and_then(|before| before.terms.assignment(region));
+            let assignment = Assignment::new(count, self.replication(cluster).n, &self.ring_owners(region), before);
+            self.terms.assign(region, Some(assignment));
+        }
     }
 
-    /// Returns the owners in the ring's representation.
-    fn ring_owners(&self) -> Vec<Owner> {
+    /// Returns the owners of a region in the ring's representation.
+    fn ring_owners(&self, region: RegionId) -> Vec<Owner> {
         let owner = |(node, role): (&NodeId, &Role)| Owner {
             node: node.clone(),
             place: role.place.clone(),
             zone: role.zone.clone(),
             weight: role.weight,
         };
-        self.roles.iter().map(owner).collect()
+        self.roles_in(region).map(owner).collect()
     }
 
-    /// Computes the ring.
+    /// Computes the ring of the home region.
     #[must_use]
     pub fn ring(&self, cluster: &ClusterConfig) -> Ring {
+        self.ring_in(self.home(), cluster)
+    }
+
+    fn ring_in(&self, region: RegionId, cluster: &ClusterConfig) -> Ring {
         let replication = self.replication(cluster);
-        let ring = match self.terms.assignment() {
-            Some(assignment) => Ring::assigned(replication.n, self.ring_owners(), assignment),
-            None => Ring::new(cluster.placement, replication.n, self.ring_owners()),
+        let ring = match self.terms.assignment(region) {
+            Some(assignment) => Ring::assigned(replication.n, self.ring_owners(region), assignment),
+            None => Ring::new(cluster.placement, replication.n, self.ring_owners(region)),
         };
         ring.with_quorums(replication)
     }
@@ -226,12 +237,12 @@ impl Layout {
             Terms::Partitions(assignment) => hasher.bytes(&wire::encode(assignment)),
             Terms::Full(full) => hasher.bytes(&wire::encode(full)),
             Terms::Grouped(full, group) => hasher.bytes(&wire::encode(&(full, group))),
-            Terms::Replicated(..) => hasher.bytes(&wire::encode(&self.terms)),
+            Terms::Replicated(..) | Terms::Regional(..) => hasher.bytes(&wire::encode(&self.terms)),
         }
         let hash = match &self.terms {
-            Terms::Full(_) | Terms::Grouped(..) | Terms::Replicated(..) => self.owners_first(hasher.finish()),
             // Releases without cluster versions compute it this way.
             Terms::Tokens | Terms::Partitions(_) => hasher.finish(),
+            _ => self.owners_first(hasher.finish()),
         };
         LayoutId { epoch: self.epoch, version: self.version, hash }
     }
@@ -359,17 +370,18 @@ impl Layout {
             return Err(MalformedLayout::Owners { owners });
         }
         let places: BTreeSet<&Place> = self.roles.values().map(|role| &role.place).collect();
-        let assigned =
-            self.terms.assignment().is_none_or(|assignment| assignment.places().iter().eq(places.iter().copied()));
-        if places.len() < self.roles.len() || !assigned {
-            return Err(MalformedLayout::Places);
-        }
-        let has_replicas = |assignment: &Assignment, n: u8| assignment.list(0).count() == places.len().min(n.into());
-        if let Some((assignment, terms)) = self.terms.assignment().zip(self.terms.replication())
-            && !has_replicas(assignment, terms.current.n.get())
-        {
+        let is_assigned = |region| self.has_valid_assignment(region);
+        if places.len() < self.roles.len() || !self.has_valid_regions() || !self.region_ids().all(is_assigned) {
             return Err(MalformedLayout::Places);
         }
         if self.terms.is_valid() { Ok(()) } else { Err(MalformedLayout::Level) }
+    }
+
+    fn has_valid_assignment(&self, region: RegionId) -> bool {
+        let Some(assignment) = self.terms.assignment(region) else { return true };
+        let places: BTreeSet<&Place> = self.roles_in(region).map(|(_, role)| &role.place).collect();
+        let has_replicas = |n: u8| assignment.list(0).count() == places.len().min(n.into());
+        assignment.places().iter().eq(places.iter().copied())
+            && self.terms.replication().is_none_or(|terms| has_replicas(terms.current.n.get()))
     }
 }

@@ -1,11 +1,12 @@
 //! A dry run of a layout change: the data that it would move.
 
 use alloc::collections::BTreeMap;
+use alloc::vec::Vec;
 
 use serde::{Deserialize, Serialize};
 
-use super::Active;
 use super::rings::cuts;
+use super::{Active, Regional};
 use crate::hash::Slice;
 use crate::id::NodeId;
 
@@ -50,16 +51,27 @@ impl Plan {
     /// Computes the movement from `before` to `after`.
     #[must_use]
     pub fn new(before: &Active, after: &Active) -> Self {
+        Self::of(&[before], &[after])
+    }
+
+    /// Like [`Self::new`], over all regions.
+    pub(crate) fn between(before: &Regional, after: &Regional) -> Self {
+        let [before, after] = [before, after].map(|layout| layout.rings().map(|(_, ring)| ring).collect::<Vec<_>>());
+        Self::of(&before, &after)
+    }
+
+    fn of(before: &[&Active], after: &[&Active]) -> Self {
         let mut widths: BTreeMap<NodeId, Widths> = BTreeMap::new();
         let (mut copies_before, mut copies_after) = (0_u128, 0_u128);
         for slice in Slice::all() {
             let mut first = slice.first();
-            for last in cuts([before, after].into_iter(), slice) {
+            for last in cuts(before.iter().chain(after).copied(), slice) {
                 let width = u128::from(last.0 - first.0) + 1;
-                let old = before.ring.preference_list(last).primaries();
-                let new = after.ring.preference_list(last).primaries();
-                for node in old {
-                    let of = widths.entry(node.clone()).or_default();
+                let [old, new]: [Vec<&NodeId>; 2] = [before, after].map(|rings| {
+                    rings.iter().flat_map(|active| active.ring.preference_list(last).primaries()).collect()
+                });
+                for node in &old {
+                    let of = widths.entry(NodeId::clone(node)).or_default();
                     of.before += width;
                     copies_before += width;
                     if !new.contains(node) {
@@ -67,8 +79,8 @@ impl Plan {
                         of.given += 1;
                     }
                 }
-                for node in new {
-                    let of = widths.entry(node.clone()).or_default();
+                for node in &new {
+                    let of = widths.entry(NodeId::clone(node)).or_default();
                     of.after += width;
                     copies_after += width;
                     if !old.contains(node) {
@@ -91,6 +103,6 @@ impl Plan {
             };
             (node, what)
         });
-        Self { from: before.id.version, moves: moves.collect() }
+        Self { from: before[0].id.version, moves: moves.collect() }
     }
 }

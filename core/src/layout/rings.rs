@@ -1,10 +1,15 @@
 //! The routing state for requests: the rings of the active layouts, and the rebalancing phase of each slice. It is
 //! immutable; `history` builds a new value when a slice advances.
+//!
+//! Each region has its own view. It consists of that region's rings, and of the home region's under a layout that lacks
+//! it. So a region that is added or removed rebalances like any other change of owners.
 
+use alloc::borrow::Cow;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
+use core::ops::Deref;
 
-use super::{Layout, LayoutId};
+use super::{Layout, LayoutId, RegionId};
 use crate::config::{ClusterConfig, Replication};
 use crate::hash::{Position, SLICES, Slice, StableHasher};
 use crate::id::{ActorId, NodeId};
@@ -20,12 +25,12 @@ pub struct Active {
     pub layout: Layout,
     /// The layout's id.
     pub id: LayoutId,
-    /// The layout's ring.
+    /// The ring of one of its regions.
     pub ring: Ring,
 }
 
 impl Active {
-    /// Computes the ring.
+    /// Computes the ring of the home region.
     #[must_use]
     pub fn new(layout: Layout, cluster: &ClusterConfig) -> Arc<Self> {
         let ring = layout.ring(cluster);
@@ -45,13 +50,50 @@ impl core::fmt::Debug for Active {
     }
 }
 
-/// The active layouts, and the ones under which each slice is read and written.
+/// A layout with the rings of all its regions. It dereferences to that of the home region.
+#[derive(Debug)]
+pub(crate) struct Regional(Vec<(RegionId, Arc<Active>)>);
+
+impl Regional {
+    pub(crate) fn new(layout: Layout, cluster: &ClusterConfig) -> Arc<Self> {
+        let (id, home) = (layout.id(), layout.home());
+        let active = |region| Arc::new(Active { layout: layout.clone(), id, ring: layout.ring_in(region, cluster) });
+        let mut rings: Vec<_> =
+            layout.region_ids().filter(|region| *region != home).map(|it| (it, active(it))).collect();
+        rings.insert(0, (home, Active::new(layout, cluster)));
+        Arc::new(Self(rings))
+    }
+
+    /// Yields the rings, the home region's first.
+    pub(crate) fn rings(&self) -> impl DoubleEndedIterator<Item = (RegionId, &Active)> + Clone {
+        self.0.iter().map(|(region, active)| (*region, &**active))
+    }
+
+    /// Returns the ring of a region, or that of the home region if the layout lacks it.
+    pub(super) fn ring_for(&self, region: RegionId) -> &Arc<Active> {
+        &self.0.iter().find(|(of, _)| *of == region).unwrap_or(&self.0[0]).1
+    }
+}
+
+impl Deref for Regional {
+    type Target = Active;
+
+    fn deref(&self) -> &Active {
+        &self.0[0].1
+    }
+}
+
+/// The active layouts as one region sees them, and the ones under which each slice is read and written.
 #[derive(Clone)]
 pub struct Rings {
     /// The id of the newest layout.
     pub id: LayoutId,
+    /// The region whose view this is.
+    region: RegionId,
     /// Oldest first; never empty.
-    pub(super) chain: Vec<Arc<Active>>,
+    pub(super) regional: Vec<Arc<Regional>>,
+    /// That region's ring under each of these layouts.
+    chain: Vec<Arc<Active>>,
     /// For each slice, the version that serves reads.
     pub(super) reading: [u64; SLICE_COUNT],
     /// For each slice, the oldest version that writes need.
@@ -69,7 +111,14 @@ impl core::fmt::Debug for Rings {
 }
 
 impl Rings {
-    pub(super) fn new(chain: Vec<Arc<Active>>, reading: [u64; SLICE_COUNT], writing: [u64; SLICE_COUNT]) -> Arc<Self> {
+    /// Creates the view of the home region.
+    pub(super) fn new(
+        regional: Vec<Arc<Regional>>,
+        reading: [u64; SLICE_COUNT],
+        writing: [u64; SLICE_COUNT],
+    ) -> Arc<Self> {
+        let region = regional[regional.len() - 1].layout.home();
+        let chain: Vec<Arc<Active>> = regional.iter().map(|layout| layout.ring_for(region).clone()).collect();
         let (first, newest) = (chain[0].id, chain[chain.len() - 1].id);
         let mut hasher = StableHasher::new();
         hasher.u64(newest.hash);
@@ -78,21 +127,68 @@ impl Rings {
         reading.iter().chain(&writing).for_each(|version| hasher.u64(*version));
         hasher.u64(first.version);
         let oldest = writing.into_iter().fold(newest.version, u64::min);
-        Arc::new(Self { id: newest, chain, reading, writing, oldest, hash: hasher.finish() })
+        Arc::new(Self { id: newest, region, regional, chain, reading, writing, oldest, hash: hasher.finish() })
+    }
+
+    /// Returns the view of a region.
+    pub(crate) fn in_region(&self, region: RegionId) -> Cow<'_, Self> {
+        if region == self.region {
+            return Cow::Borrowed(self);
+        }
+        let chain = self.regional.iter().map(|layout| layout.ring_for(region).clone()).collect();
+        Cow::Owned(Self { region, chain, ..self.clone() })
+    }
+
+    /// Returns the view of a node's region.
+    pub(crate) fn seen_by(&self, node: &NodeId) -> Cow<'_, Self> {
+        self.in_region(self.layout().region_id_of(node))
+    }
+
+    /// Returns `true` if a node belongs to another region.
+    pub(crate) fn is_remote(&self, node: &NodeId) -> bool {
+        self.layout().region_id_of(node) != self.region
+    }
+
+    /// Returns `true` if a quorum in this region may not do for a node's requests. It is in another region, or is not
+    /// placed yet, and the slice is in several.
+    pub(crate) fn is_foreign(&self, node: &NodeId, slice: Slice) -> bool {
+        self.writing(slice).iter().any(|active| active.layout.has_several_regions())
+            && (self.is_remote(node) || self.layout().last_store(node).is_none())
+    }
+
+    /// Returns the rings of all regions under a layout of this chain.
+    pub(crate) fn regional(&self, layout: &Active) -> &Regional {
+        let index = self.chain.partition_point(|active| active.id.version < layout.id.version);
+        &self.regional[index]
+    }
+
+    /// Yields the rings of the other regions under the newest layout.
+    pub(crate) fn remote_rings(&self) -> impl Iterator<Item = (RegionId, &Active)> {
+        self.regional[self.regional.len() - 1].rings().filter(|(region, _)| *region != self.region)
+    }
+
+    /// Returns the ring of another region under the newest layout, or `None` if there is no such region.
+    pub(crate) fn remote_ring(&self, region: RegionId) -> Option<&Active> {
+        self.remote_rings().find(|(of, _)| *of == region).map(|(_, active)| active)
+    }
+
+    /// Yields the rings under a layout of this chain, except that one itself.
+    pub(crate) fn beside<'a>(&'a self, ring: &'a Active) -> impl DoubleEndedIterator<Item = &'a Active> + Clone {
+        self.regional(ring).rings().map(|(_, active)| active).filter(move |active| !core::ptr::eq(*active, ring))
     }
 
     /// Creates the routing state for a single layout, with no rebalancing in progress.
     #[must_use]
     pub fn settled(layout: Layout, cluster: &ClusterConfig) -> Arc<Self> {
         let version = layout.version();
-        Self::new(alloc::vec![Active::new(layout, cluster)], [version; SLICE_COUNT], [version; SLICE_COUNT])
+        Self::new(alloc::vec![Regional::new(layout, cluster)], [version; SLICE_COUNT], [version; SLICE_COUNT])
     }
 
     /// Creates the routing state at the start of a rebalancing.
     #[cfg(test)]
     pub(crate) fn between(before: Layout, after: Layout, cluster: &ClusterConfig) -> Arc<Self> {
         let version = before.version();
-        let chain = alloc::vec![Active::new(before, cluster), Active::new(after, cluster)];
+        let chain = alloc::vec![Regional::new(before, cluster), Regional::new(after, cluster)];
         Self::new(chain, [version; SLICE_COUNT], [version; SLICE_COUNT])
     }
 
@@ -220,7 +316,7 @@ impl Rings {
     #[must_use]
     pub fn source_layout(&self, slice: Slice, to: &NodeId, is_synced: bool) -> &Active {
         let reading = self.reading(slice);
-        if reading.layout.is_alone(to) && !is_synced { self.newest() } else { reading }
+        if reading.ring.owners().iter().all(|owner| owner.node == *to) && !is_synced { self.newest() } else { reading }
     }
 
     /// Returns the version that serves reads of a slice.
@@ -243,7 +339,7 @@ impl Rings {
     }
 
     /// Returns `true` if a new quorum may miss what an old quorum holds, so that remaining owners must pull too: the
-    /// replication changes, or fewer nodes than replicas are left.
+    /// replication or the set of regions changes, or fewer nodes than replicas are left.
     #[must_use]
     pub fn shrinks(&self, at: Position) -> bool {
         self.shrinks_since(self.reading(at.slice()), at)
@@ -254,9 +350,15 @@ impl Rings {
         owners(self.ring()) < owners(&old.ring) || self.changes_replication(old.id.version, self.newest())
     }
 
-    /// Returns `true` if a layout from version `under` on has another replication than `target`.
+    /// Returns `true` if a layout from version `under` on has another replication than `target`, or other regions.
     pub(super) fn changes_replication(&self, under: u64, target: &Active) -> bool {
         self.since(under).iter().any(|active| active.replication() != target.replication())
+            || self.changes_regions(under, target)
+    }
+
+    /// Returns `true` if a layout from version `under` on has other regions than `target`.
+    pub(crate) fn changes_regions(&self, under: u64, target: &Active) -> bool {
+        self.since(under).iter().any(|active| active.layout.region_ids().ne(target.layout.region_ids()))
     }
 
     /// Returns `true` if a pull for `target` from the owners under version `under` skips a layout, and the replication
@@ -270,7 +372,8 @@ impl Rings {
     /// own it.
     #[must_use]
     pub fn has_left_over(&self, source: &NodeId, target: &NodeId, at: Position) -> bool {
-        !self.owns(source, at) && self.will_own(target, at)
+        let view = self.seen_by(target);
+        !view.owns(source, at) && view.will_own(target, at)
     }
 
     /// Returns `true` if `source`, as an owner under version `under`, transfers the position to `target`, which will
@@ -285,17 +388,31 @@ impl Rings {
         since: Option<LayoutId>,
         at: Position,
     ) -> bool {
-        let old = self.writing(at.slice()).iter().find(|active| active.id.version == under);
+        let view = self.seen_by(target);
+        let Some(old) = view.writing(at.slice()).iter().find(|active| active.id.version == under) else { return false };
+        let is_source = |(_, ring): (RegionId, &Active)| ring.ring.preference_list(at).primaries().contains(source);
         // This must not depend on the slice's phase: the target takes a key that a page omits for deleted.
-        let lacks = |old| self.shrinks_since(old, at) || !since.is_some_and(|since| self.keeps(target, since, at));
-        old.is_some_and(|old| old.ring.preference_list(at).primaries().contains(source) && lacks(old))
-            && self.will_own(target, at)
+        let lacks = view.shrinks_since(old, at) || !since.is_some_and(|since| view.keeps(target, since, at));
+        view.regional(old).rings().any(is_source) && lacks && view.will_own(target, at)
     }
 
-    /// Returns, in order, the last position of each range of the slice within which no known layout changes owners.
+    /// Returns, in order, the last position of each range of the slice within which no known layout changes owners in
+    /// any region.
     #[must_use]
     pub fn cuts(&self, slice: Slice) -> Vec<Position> {
-        cuts(self.chain.iter().map(|active| &**active), slice)
+        cuts(self.regional.iter().flat_map(|layout| layout.rings()).map(|(_, active)| active), slice)
+    }
+
+    /// Yields the ranges of a slice in ring order, under the newest layout: the last position of each, and its owners in
+    /// all regions.
+    pub(crate) fn arcs_in_all_regions(&self, slice: Slice) -> impl Iterator<Item = (Position, Vec<&NodeId>)> {
+        let rings = self.regional(self.newest()).rings().map(|(_, active)| active);
+        cuts(rings, slice).into_iter().map(|at| (at, self.owners_in_all_regions(at).collect()))
+    }
+
+    /// Yields the owners of a position under the newest layout, the home region's first.
+    pub(crate) fn owners_in_all_regions(&self, at: Position) -> impl Iterator<Item = &NodeId> {
+        self.regional(self.newest()).rings().flat_map(move |(_, active)| active.ring.preference_list(at).primaries())
     }
 
     /// Returns a hash of everything that routing depends on.

@@ -1,11 +1,13 @@
-//! The cluster-wide terms of a layout: cluster version, partition assignment, strategies and replication. Releases
-//! without cluster versions store an `Option` of the assignment here, which encodes like the first two variants.
+//! The cluster-wide terms of a layout: cluster version, partition assignment, strategies, replication and regions.
+//! Releases without cluster versions store an `Option` of the assignment here, which encodes like the first two
+//! variants.
 
 use alloc::boxed::Box;
 
 use serde::{Deserialize, Serialize};
 
 use super::Group;
+use super::regions::{RegionId, Regions};
 use crate::cluster_version::ClusterVersion;
 use crate::config::{Replication, Strategies};
 use crate::ring::Assignment;
@@ -24,6 +26,8 @@ pub(super) enum Terms {
     Grouped(Full, Box<Group>),
     /// The terms since the first change of N, R or W, which needs [`ClusterVersion::REPLICATION`].
     Replicated(Full, Option<Box<Group>>, ReplicationTerms),
+    /// The terms since the first change of the regions, which needs [`ClusterVersion::REGIONS`].
+    Regional(Full, Option<Box<Group>>, Option<ReplicationTerms>, Box<Regions>),
 }
 
 /// The replication of a cluster that has changed it.
@@ -39,6 +43,7 @@ pub(super) struct ReplicationTerms {
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub(super) struct Full {
     cluster_version: ClusterVersion,
+    /// The assignment of the first region.
     assignment: Option<Assignment>,
     /// The cluster's strategies, which override the startup configuration.
     strategies: Option<Strategies>,
@@ -48,14 +53,18 @@ impl Terms {
     const fn full(&self) -> Option<&Full> {
         match self {
             Self::Tokens | Self::Partitions(_) => None,
-            Self::Full(full) | Self::Grouped(full, _) | Self::Replicated(full, ..) => Some(full),
+            Self::Full(full) | Self::Grouped(full, _) | Self::Replicated(full, ..) | Self::Regional(full, ..) => {
+                Some(full)
+            }
         }
     }
 
     const fn full_mut(&mut self) -> Option<&mut Full> {
         match self {
             Self::Tokens | Self::Partitions(_) => None,
-            Self::Full(full) | Self::Grouped(full, _) | Self::Replicated(full, ..) => Some(full),
+            Self::Full(full) | Self::Grouped(full, _) | Self::Replicated(full, ..) | Self::Regional(full, ..) => {
+                Some(full)
+            }
         }
     }
 
@@ -66,11 +75,11 @@ impl Terms {
         }
     }
 
-    pub(super) const fn assignment(&self) -> Option<&Assignment> {
-        match self {
-            Self::Tokens => None,
-            Self::Partitions(assignment) => Some(assignment),
-            Self::Full(full) | Self::Grouped(full, _) | Self::Replicated(full, ..) => full.assignment.as_ref(),
+    pub(super) fn assignment(&self, region: RegionId) -> Option<&Assignment> {
+        match (self, region) {
+            (Self::Partitions(assignment), RegionId::FIRST) => Some(assignment),
+            (_, RegionId::FIRST) => self.full()?.assignment.as_ref(),
+            _ => self.regions()?.assignments.get(&region),
         }
     }
 
@@ -81,28 +90,71 @@ impl Terms {
     /// Returns the Raft group for strong keys, if one has been named.
     pub(super) const fn group(&self) -> Option<&Group> {
         match self {
-            Self::Grouped(_, group) | Self::Replicated(_, Some(group), _) => Some(group),
-            Self::Tokens | Self::Partitions(_) | Self::Full(_) | Self::Replicated(_, None, _) => None,
+            Self::Grouped(_, group) | Self::Replicated(_, Some(group), _) | Self::Regional(_, Some(group), ..) => {
+                Some(group)
+            }
+            _ => None,
         }
     }
 
     pub(super) const fn replication(&self) -> Option<ReplicationTerms> {
-        if let Self::Replicated(.., replication) = self { Some(*replication) } else { None }
+        match self {
+            Self::Replicated(.., replication) | Self::Regional(.., Some(replication), _) => Some(*replication),
+            _ => None,
+        }
+    }
+
+    pub(super) fn regions(&self) -> Option<&Regions> {
+        if let Self::Regional(.., regions) = self { Some(regions) } else { None }
+    }
+
+    pub(super) fn regions_mut(&mut self) -> Option<&mut Regions> {
+        if let Self::Regional(.., regions) = self { Some(regions) } else { None }
+    }
+
+    /// Sets the optional terms, in the oldest variant that can hold them. Returns `false`, and changes nothing, below
+    /// the cluster version `needed`.
+    fn set(
+        &mut self,
+        needed: ClusterVersion,
+        group: Option<Group>,
+        replication: Option<ReplicationTerms>,
+        regions: Option<Regions>,
+    ) -> bool {
+        let Some(full) = self.full().filter(|full| full.cluster_version >= needed).cloned() else { return false };
+        *self = match (group.map(Box::new), replication, regions) {
+            (group, replication, Some(regions)) => Self::Regional(full, group, replication, Box::new(regions)),
+            (group, Some(replication), None) => Self::Replicated(full, group, replication),
+            (Some(group), None, None) => Self::Grouped(full, group),
+            (None, None, None) => Self::Full(full),
+        };
+        true
     }
 
     /// Sets the replication. Returns `false`, and changes nothing, if the cluster version does not support it.
     pub(super) fn set_replication(&mut self, replication: ReplicationTerms) -> bool {
-        let Some(full) = self.full().filter(|full| full.cluster_version >= ClusterVersion::REPLICATION) else {
-            return false;
-        };
-        *self = Self::Replicated(full.clone(), self.group().cloned().map(Box::new), replication);
-        true
+        self.set(ClusterVersion::REPLICATION, self.group().cloned(), Some(replication), self.regions().cloned())
     }
 
-    pub(super) fn assign(&mut self, assignment: Option<Assignment>) {
-        match self.full_mut() {
-            Some(full) => full.assignment = assignment,
-            None => *self = assignment.map_or(Self::Tokens, Self::Partitions),
+    /// Names or opens the Raft group. Returns `false`, and changes nothing, if the cluster version does not support it.
+    pub(super) fn set_group(&mut self, group: Group) -> bool {
+        self.set(ClusterVersion::STRONG_KEYS, Some(group), self.replication(), self.regions().cloned())
+    }
+
+    /// Sets the regions. Returns `false`, and changes nothing, if the cluster version does not support them.
+    pub(super) fn set_regions(&mut self, regions: Regions) -> bool {
+        self.set(ClusterVersion::REGIONS, self.group().cloned(), self.replication(), Some(regions))
+    }
+
+    pub(super) fn assign(&mut self, region: RegionId, assignment: Option<Assignment>) {
+        if region != RegionId::FIRST {
+            if let Some((regions, assignment)) = self.regions_mut().zip(assignment) {
+                regions.assignments.insert(region, assignment);
+            }
+        } else if let Some(full) = self.full_mut() {
+            full.assignment = assignment;
+        } else {
+            *self = assignment.map_or(Self::Tokens, Self::Partitions);
         }
     }
 
@@ -111,11 +163,11 @@ impl Terms {
         if cluster_version <= self.cluster_version() {
             return;
         }
-        match self.full_mut() {
-            Some(full) => full.cluster_version = cluster_version,
-            None => {
-                *self = Self::Full(Full { cluster_version, assignment: self.assignment().cloned(), strategies: None });
-            }
+        if let Some(full) = self.full_mut() {
+            full.cluster_version = cluster_version;
+        } else {
+            let assignment = self.assignment(RegionId::FIRST).cloned();
+            *self = Self::Full(Full { cluster_version, assignment, strategies: None });
         }
     }
 
@@ -126,27 +178,16 @@ impl Terms {
         true
     }
 
-    /// Names or opens the Raft group. Returns `false`, and changes nothing, if the cluster version does not support it.
-    pub(super) fn set_group(&mut self, group: Group) -> bool {
-        let Some(full) = self.full().filter(|full| full.cluster_version >= ClusterVersion::STRONG_KEYS) else {
-            return false;
-        };
-        *self = match self.replication() {
-            Some(replication) => Self::Replicated(full.clone(), Some(Box::new(group)), replication),
-            None => Self::Grouped(full.clone(), Box::new(group)),
-        };
-        true
-    }
-
     /// Returns `true` if the cluster version supports these terms, and their numbers are in range.
     pub(super) fn is_valid(&self) -> bool {
-        match self {
-            Self::Tokens | Self::Partitions(_) => true,
-            Self::Full(full) => full.cluster_version >= ClusterVersion::LAYOUT_TERMS,
-            Self::Grouped(full, _) => full.cluster_version >= ClusterVersion::STRONG_KEYS,
-            Self::Replicated(full, _, ReplicationTerms { current, bootstrap }) => {
-                full.cluster_version >= ClusterVersion::REPLICATION && current.is_valid() && bootstrap.is_valid()
-            }
-        }
+        let needed = match self {
+            Self::Tokens | Self::Partitions(_) => ClusterVersion::FIRST,
+            Self::Full(_) => ClusterVersion::LAYOUT_TERMS,
+            Self::Grouped(..) => ClusterVersion::STRONG_KEYS,
+            Self::Replicated(..) => ClusterVersion::REPLICATION,
+            Self::Regional(..) => ClusterVersion::REGIONS,
+        };
+        self.cluster_version() >= needed
+            && self.replication().is_none_or(|terms| terms.current.is_valid() && terms.bootstrap.is_valid())
     }
 }

@@ -86,7 +86,7 @@ fn a_store_that_skipped_a_layout_lacks_the_ranges_owned_only_under_it() {
     let four = three.with(&[admit(3)], &cluster()).expect("a new owner");
     let without = four.with(&[remove(3)], &cluster()).expect("others are left");
     let newest = without.with(&[admit(3)], &cluster()).expect("it may come back");
-    let chain = [&three, &four, &without, &newest].map(|layout| Active::new(layout.clone(), &cluster()));
+    let chain = [&three, &four, &without, &newest].map(|layout| Regional::new(layout.clone(), &cluster()));
     let loses_no_gain = |index, since: &Layout, layouts: usize| {
         let rings = Rings::new(chain[..layouts].into(), [three.version(); 64], [three.version(); 64]);
         Slice::all().all(|slice| rings.loses_no_gain(&node(index), since.id(), slice))
@@ -172,7 +172,8 @@ fn a_lower_replication_factor_does_not_excuse_the_removal_of_a_write_quorum() {
     for (dead, is_blocked) in [(&[4][..], false), (&[3, 4], true)] {
         let (before, down) = (layout_of(5), dead.iter().copied().map(node).collect());
         let replication = Replication::new(1, 1, 1).ok();
-        let set = ChangeSet { changes: dead.iter().copied().map(remove).collect(), replication };
+        let set =
+            ChangeSet { changes: dead.iter().copied().map(remove).collect(), replication, ..ChangeSet::default() };
         let next = before.with_all(&set, &cluster()).expect("a valid change");
         let mut history = History::begin(before, &cluster());
         (0..5).for_each(|index| report(&mut history, index, u64::MAX, u64::MAX));

@@ -7,7 +7,7 @@ use core::num::NonZeroU16;
 
 use serde::{Deserialize, Serialize};
 
-use crate::id::{ActorId, Address, NodeId, Zone};
+use crate::id::{ActorId, Address, NodeId, Region, Zone};
 use crate::limits;
 use crate::time::Time;
 
@@ -109,6 +109,16 @@ pub enum MemberError {
 }
 
 impl Member {
+    /// The reserved tag in which a member announces its region.
+    pub const REGION_TAG: &'static str = "quorate.region";
+
+    /// Returns the region that the member announces, or `None` if that is not a valid name. Once the member is an owner,
+    /// the layout decides instead.
+    #[must_use]
+    pub fn region(&self) -> Option<Region> {
+        self.tags.get(Self::REGION_TAG).map_or_else(|| Some(Region::default()), |name| Region::new(name).ok())
+    }
+
     /// Returns whether this record is newer than `other`: by incarnation, then by state. The order is total, so members
     /// that received the same updates agree, regardless of the order of arrival.
     #[must_use]

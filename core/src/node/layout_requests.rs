@@ -5,6 +5,7 @@ use alloc::vec::Vec;
 use core::time::Duration;
 
 use super::Output;
+use super::admission::Admission;
 use super::context::Context;
 use super::peer_stores::PeerStores;
 use super::removal::RemovalCheck;
@@ -141,10 +142,11 @@ fn layout_for(
         }
         Wanted::Changes { set, .. } => {
             versions.check_raise(context, membership, history, &set.changes)?;
+            let admission = Admission { membership, history, stores };
             // The changes must also be valid on their own.
-            layout.with_all(set, cluster)?;
+            admission.plan(set, cluster)?;
             let changes = stores.with_readmissions(membership, layout, &set.changes);
-            layout.with_all(&ChangeSet { changes, ..*set }, cluster)
+            Ok(admission.plan(&ChangeSet { changes, ..set.clone() }, cluster)?)
         }
         Wanted::Revert => layout.reverted_to(history.revertible().ok_or(ChangeError::NothingToRevert)?, cluster),
     }

@@ -50,8 +50,8 @@ pub(super) struct Layouts {
 }
 
 impl Layouts {
-    pub(super) fn new(history: History, now: Time) -> Self {
-        let (rings, gossip) = (history.rings(), LayoutGossipQueue::new(now));
+    pub(super) fn new(history: History, me: &NodeId, now: Time) -> Self {
+        let (rings, gossip) = (history.rings_for(me), LayoutGossipQueue::new(now));
         Self {
             history,
             rings,
@@ -230,7 +230,7 @@ impl Layouts {
         if self.history.is_routed_by(&self.rings) {
             return;
         }
-        let before = core::mem::replace(&mut self.rings, self.history.rings());
+        let before = core::mem::replace(&mut self.rings, self.history.rings_for(context.me()));
         let version = self.rings.id.version;
         let was_settled = |slice: Slice| before.id.version == version && before.is_settled(slice);
         let is_newly_settled = |slice: &Slice| self.rings.is_settled(*slice) && !was_settled(*slice);

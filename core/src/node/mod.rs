@@ -6,6 +6,7 @@
 //! status                     read-only queries
 //! copies                     keeps a copy of the data directory from harming its cluster
 //! join, seeds, introductions joining a cluster, and letting others join
+//! admission                  which members become owners, and in which region
 //! local_store, peer_stores   store identities, which expose stale copies and clones
 //! layouts, departure         the active layouts, rebalancing progress, and leaving
 //! consensus                  Paxos on the next layout, for `layout_requests`, `reconciler`, `versions` and `group`
@@ -17,6 +18,7 @@
 //! Each part keeps its state private. It may read other parts through its arguments, and returns what they must do.
 //! Whatever the node advertises about itself (its incarnation, its acknowledged layout) is durable first.
 
+mod admission;
 mod announce;
 mod barrier;
 mod consensus;
@@ -128,6 +130,7 @@ impl<S: Storage> Node<S> {
         let broadcast = Broadcast::new(start.node.clone(), start.config.timing, rng.fork(), start.wall.0);
         let joining = Joining::new(Seeds::new(&start, rows.identity.is_some(), now), now);
         let history = rows.history.unwrap_or_else(|| History::begin(Layout::default(), &start.config.cluster));
+        let layouts = Layouts::new(history, &start.node, now);
         let mut node = Self {
             context: Context::new(start, storage, rng, rows.boot, rows.identity),
             membership,
@@ -136,7 +139,7 @@ impl<S: Storage> Node<S> {
             copy_guard: CopyGuard::default(),
             local_store,
             peer_stores: PeerStores::new(rows.peer_stores),
-            layouts: Layouts::new(history, now),
+            layouts,
             departure: Departure::default(),
             consensus: Consensus::new(rows.acceptor, now),
             reconciler: Reconciler::default(),
@@ -166,8 +169,8 @@ impl<S: Storage> Node<S> {
         self.joining.note_data();
     }
 
-    /// Like a [step](Self::step) with [`LayoutRequest::Changes`], for changes that may include the replication. The
-    /// response is [`Output::LayoutChanged`].
+    /// Like a [step](Self::step) with [`LayoutRequest::Changes`], for changes that may include the replication and
+    /// the regions. The response is [`Output::LayoutChanged`]. Only [`Self::plan_all`] says what is wrong with a region.
     pub fn change_layout(&mut self, now: Time, token: Token, base: Option<u64>, set: ChangeSet) -> Outputs<'_, Output> {
         self.step_with(now, |node| node.queue_layout_request(token, Wanted::Changes { base, set }))
     }

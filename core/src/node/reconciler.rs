@@ -2,16 +2,16 @@
 //! as a voter, and a node that has been dead for too long is evicted. It only works out the changes; `consensus`
 //! decides them.
 
-use alloc::vec::Vec;
 use core::time::Duration;
 
+use super::admission::Admission;
 use super::context::Context;
 use super::peer_stores::PeerStores;
 use super::removal::other_owners;
 use crate::id::NodeId;
-use crate::layout::{Change, Exclusion, ExclusionReason, History, Layout, Role};
+use crate::layout::{Change, ChangeSet, ExclusionReason, History, Layout, RegionChange, Role};
 use crate::limits;
-use crate::membership::{Member, Membership, State};
+use crate::membership::{Membership, State};
 use crate::sorted::SortedMap;
 use crate::storage::Storage;
 use crate::time::Time;
@@ -56,41 +56,47 @@ impl Reconciler {
         membership: &Membership,
         history: &History,
         stores: &PeerStores,
-    ) -> Vec<Change> {
+    ) -> ChangeSet {
         let (config, layout) = (&context.start.config, history.layout());
-        let is_new = |member: &&Member| {
-            let has_returned = |excluded: &Exclusion| stores.has_newer_store(member, excluded.store);
-            member.state == State::Alive
-                && !layout.is_owner(&member.node)
-                && layout.exclusion(&member.node).is_none_or(has_returned)
-                && stores.has_reported_store(member)
-        };
-        let admit = |member: &Member| Change::Admit { node: member.node.clone(), role: role_of(member) };
-        let mut changes = stores.with_readmissions(membership, layout, &[]);
-        changes.extend(membership.records().filter(is_new).map(admit));
+        let mut set = ChangeSet::from(stores.with_readmissions(membership, layout, &[]));
+        Admission { membership, history, stores }.admit_new_members(&mut set);
+        let changes = &mut set.changes;
         let remove = |node: &NodeId, why| Change::Remove { node: node.clone(), why };
         // Remove owners that have already left. A late revert can make a node an owner again after it has handed off
         // all its data.
         let has_left = |node: &NodeId, role: &Role| membership.has_left(node, role.store);
         let gone = layout.roles().filter(|(node, role)| has_left(node, role));
         changes.extend(gone.map(|(node, _)| remove(node, ExclusionReason::Removed)));
+        if layout.roles_in(layout.home()).all(|(node, role)| has_left(node, role)) {
+            set.regions.extend(layout.region_of(context.me()).map(RegionChange::MoveHome));
+        }
         if let Some(evict_after) = config.evict_after.filter(|_| self.can_evict_dead(context, membership, history)) {
             let now = context.now();
-            let dead = self.dead_since.iter().filter(|(_, since)| now.since(**since) >= evict_after);
             let waits = |node: &NodeId| layout.role(node).is_some_and(|role| !has_left(node, role));
-            // With fewer owners than replicas, no node could take over the dead owner's data.
-            let spare = layout.len().saturating_sub(usize::from(layout.replication(&config.cluster).n.get()));
-            let owners = dead.filter(|(node, _)| waits(node)).take(spare);
-            changes.extend(owners.map(|(node, _)| remove(node, ExclusionReason::Evicted)));
+            let dead = self.dead_since.iter().filter(|(node, since)| now.since(**since) >= evict_after && waits(node));
+            for region in layout.region_ids() {
+                // With fewer owners than replicas, no node could take over the dead owner's data.
+                let replicas = usize::from(layout.replication(&config.cluster).n.get());
+                let spare = layout.roles_in(region).count().saturating_sub(replicas);
+                let owners = dead.clone().filter(|(node, _)| layout.region_id_of(node) == region).take(spare);
+                changes.extend(owners.map(|(node, _)| remove(node, ExclusionReason::Evicted)));
+            }
         }
-        changes
+        set
     }
 
     /// Returns whether new owners could pull the data of the dead ones. This requires fewer dead owners than a write
-    /// quorum, so that no acknowledged write exists only on them. Otherwise the rebalancing would never finish.
+    /// quorum in every region, so that no acknowledged write exists only on them. Otherwise the rebalancing would never
+    /// finish.
     fn can_evict_dead(&self, context: &Context<impl Storage>, membership: &Membership, history: &History) -> bool {
-        let dead = self.dead_since.keys().filter(|node| membership.state_of(node) != State::Left).count();
-        history.active().all(|layout| dead < usize::from(layout.replication(&context.start.config.cluster).w.get()))
+        let dead = self.dead_since.keys().filter(|node| membership.state_of(node) != State::Left);
+        history.active().all(|layout| {
+            let quorum = usize::from(layout.replication(&context.start.config.cluster).w.get());
+            layout.region_ids().all(|region| {
+                let dead = dead.clone().filter(|node| history.layout().region_id_of(node) == region).count();
+                dead < quorum && (dead < layout.roles_in(region).count() || !layout.has_several_regions())
+            })
+        })
     }
 
     /// Returns the layout with these changes, once they have been required for the batching delay plus `stagger`.
@@ -98,10 +104,10 @@ impl Reconciler {
         &mut self,
         context: &Context<impl Storage>,
         history: &History,
-        changes: &[Change],
+        set: &ChangeSet,
         stagger: Duration,
     ) -> Option<Layout> {
-        if changes.is_empty() || history.active().count() >= limits::LAYOUTS_ACTIVE_MAX {
+        if set.changes.is_empty() || history.active().count() >= limits::LAYOUTS_ACTIVE_MAX {
             self.restart_delay();
             return None;
         }
@@ -114,7 +120,7 @@ impl Reconciler {
         {
             return None;
         }
-        history.layout().with(changes, &context.start.config.cluster).ok()
+        history.layout().with_all(set, &context.start.config.cluster).ok()
     }
 
     pub(super) const fn restart_delay(&mut self) {
@@ -128,9 +134,4 @@ pub(super) fn stagger(membership: &Membership, layout: &Layout) -> Option<Durati
     let me = &membership.me().node;
     let mut live = layout.owners().filter(|node| *node == me || membership.state_of(node) == State::Alive);
     Some(STAGGER * u32::try_from(live.position(|node| node == me)?).unwrap_or(u32::MAX).min(8))
-}
-
-/// Returns the role of a new owner.
-pub(super) fn role_of(member: &Member) -> Role {
-    Role::of(member.node.clone(), member.zone.clone(), member.weight, member.actor)
 }

@@ -1,5 +1,5 @@
-//! The safety check before an owner is removed or the replication changes: a change whose rebalancing could never
-//! complete is rejected. The owners are pinged first, because failure detection takes seconds to declare a node dead.
+//! The safety check before an owner is removed, or the replication or the regions change: a change whose rebalancing
+//! could never complete is rejected. The owners are pinged first, because failure detection takes seconds.
 
 use core::time::Duration;
 
@@ -40,7 +40,11 @@ impl RemovalCheck {
     ) -> Result<bool, ChangeError> {
         let removes = history.layout().owners().any(|node| !next.is_owner(node));
         planted!(context.bugs(), RemoveWithoutQuorum, return Ok(true));
-        if !removes && next.replication(&context.start.config.cluster) == history.newest().replication() {
+        let keeps_regions = next.region_ids().eq(history.layout().region_ids());
+        if !removes
+            && keeps_regions
+            && next.replication(&context.start.config.cluster) == history.newest().replication()
+        {
             return Ok(true);
         }
         let (now, is_first) = (context.now(), check.is_none());

@@ -5,13 +5,16 @@ use alloc::string::{String, ToString};
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 
+use super::admission::Admission;
 use super::{Node, layout_requests, removal};
 use crate::broadcast::UserEvent;
 use crate::causality::ContextSecret;
 use crate::cluster_version::ClusterVersion;
 use crate::config::ClusterConfig;
 use crate::id::{ActorId, Address, ClusterId, NodeId};
-use crate::layout::{Active, Change, ChangeError, ChangeSet, Layout, LayoutSnapshot, Plan, Progress, Rings};
+use crate::layout::{
+    Change, ChangeError, ChangeSet, Layout, LayoutSnapshot, Plan, PlanError, Progress, Regional, Rings,
+};
 use crate::membership::{Member, Membership, State};
 use crate::storage::Storage;
 
@@ -107,14 +110,16 @@ impl<S: Storage> Node<S> {
 
     /// Returns the layout that these changes would lead to, and the data that would move.
     pub fn plan(&self, changes: &[Change]) -> Result<(Layout, Plan), ChangeError> {
-        self.plan_all(&changes.to_vec().into())
+        Ok(self.plan_all(&changes.to_vec().into())?)
     }
 
-    /// Like [`Self::plan`], for changes that may include the replication.
-    pub fn plan_all(&self, changes: &ChangeSet) -> Result<(Layout, Plan), ChangeError> {
-        let next = self.layouts.newest().with_all(changes, &self.context.start.config.cluster)?;
-        let after = Active::new(next.clone(), &self.context.start.config.cluster);
-        Ok((next, Plan::new(self.layouts.history().newest(), &after)))
+    /// Like [`Self::plan`], for changes that may include the replication and the regions.
+    pub fn plan_all(&self, changes: &ChangeSet) -> Result<(Layout, Plan), PlanError> {
+        let (history, cluster) = (self.layouts.history(), &self.context.start.config.cluster);
+        let next =
+            Admission { membership: &self.membership, history, stores: &self.peer_stores }.plan(changes, cluster)?;
+        let plan = Plan::between(history.newest_regional(), &Regional::new(next.clone(), cluster));
+        Ok((next, plan))
     }
 
     /// Returns the layout that forcing these changes would lead to. They may remove a node that remains only in an
@@ -123,7 +128,7 @@ impl<S: Storage> Node<S> {
         let (layout, changes) =
             (self.layouts.newest(), layout_requests::not_yet_applied(self.layouts.history(), changes));
         let changes = self.peer_stores.with_readmissions(&self.membership, layout, &changes);
-        layout.forced(&changes, &self.context.start.config.cluster)
+        layout.forced_at(Some(self.id()), &changes, &self.context.start.config.cluster)
     }
 
     /// Returns the seeds that belong to another cluster.
@@ -171,14 +176,15 @@ impl<S: Storage> Node<S> {
             return Some("it is leaving the cluster and handing off its data".to_string());
         }
         if !layout.is_owner(self.id()) {
-            return Some("it is waiting for the owners to assign it a part of the ring".to_string());
+            return Some(self.unadmitted_reason());
         }
         if let Some(pulling) = self.layouts.pull_status() {
             return Some(pulling);
         }
-        let live = layout.owners().filter(|node| self.membership.state_of(node) != State::Dead).count();
+        let owners = self.rings().ring().owners();
+        let live = owners.iter().filter(|owner| self.membership.state_of(&owner.node) != State::Dead).count();
         let replication = self.rings().replication_max();
-        let needed = usize::from(replication.r.max(replication.w).get()).min(layout.len());
+        let needed = usize::from(replication.r.max(replication.w).get()).min(owners.len());
         (live < needed).then(|| format!("only {live} of the owners are reachable, a quorum needs {needed}"))
     }
 
@@ -199,6 +205,16 @@ impl<S: Storage> Node<S> {
 
     pub(super) fn health(&self) -> (bool, u64) {
         (self.not_ready().is_none(), self.membership.records().map(|member| u64::from(self.is_removed(member))).sum())
+    }
+
+    fn unadmitted_reason(&self) -> String {
+        match self.membership.me().region() {
+            Some(region) if self.layouts.newest().region_id(&region).is_some() => {
+                "it is waiting for the owners to assign it a part of the ring".to_string()
+            }
+            Some(region) => format!("the cluster has no region {region}: add it, or correct this node's region"),
+            None => format!("its tag {} is not a valid region", Member::REGION_TAG),
+        }
     }
 
     fn unconfirmed_reason(&self) -> String {

@@ -7,10 +7,10 @@ use crate::event::EventKind;
 use crate::id::{Address, ClusterId, GroupId, NodeId};
 use crate::layout::{Change, History, Layout};
 use crate::message::{JoinRequest, JoinResponse, NodeMessage};
+use crate::node::admission::role_of;
 use crate::node::context::Context;
 use crate::node::departure::Departure;
 use crate::node::layouts::Layouts;
-use crate::node::reconciler::role_of;
 use crate::node::{Identity, Node, ToShard};
 use crate::storage::Storage;
 
@@ -22,7 +22,8 @@ impl<S: Storage> Node<S> {
         rng.fill(&mut secret);
         let (cluster, config) = (ClusterId(rng.u128()), &start.config);
         let role = role_of(self.membership.me());
-        let mut layout = Layout::bootstrapped_by(start.node.clone(), role, &config.cluster, config.speaks);
+        let mut layout = Layout::bootstrapped_by(start.node.clone(), role, &config.cluster, config.speaks)
+            .in_region(self.membership.me().region().unwrap_or_default());
         if config.strong_keys {
             layout = layout.with_group(GroupId(rng.u128()));
         }
@@ -34,7 +35,7 @@ impl<S: Storage> Node<S> {
 
     fn enter_cluster(&mut self, identity: Identity, history: History) {
         let now = self.context.now();
-        (self.layouts, self.departure) = (Layouts::new(history, now), Departure::default());
+        (self.layouts, self.departure) = (Layouts::new(history, self.context.me(), now), Departure::default());
         self.report_cluster_version();
         self.context.enter_cluster(identity, self.layouts.history());
         self.user_events.announcements.announce_join(now, self.membership.me());

@@ -97,12 +97,12 @@ impl<S: Storage> Node<S> {
         let (history, layout) = (self.layouts.history(), self.layouts.newest());
         let Some(stagger) = reconciler::stagger(membership, layout) else {
             let change = self.group.reopen(membership.me(), layout);
-            return self.reconciler.layout_when_due(context, history, change.as_slice(), Duration::ZERO);
+            return self.reconciler.layout_when_due(context, history, &Vec::from_iter(change).into(), Duration::ZERO);
         };
-        let mut changes = self.reconciler.changes(context, membership, history, &self.peer_stores);
-        changes.extend(self.versions.raise_when_due(context, membership, history));
-        changes.extend(self.group.next_change(context, membership, layout));
-        let next = self.reconciler.layout_when_due(context, history, &changes, stagger);
+        let mut set = self.reconciler.changes(context, membership, history, &self.peer_stores);
+        set.changes.extend(self.versions.raise_when_due(context, membership, history));
+        set.changes.extend(self.group.next_change(context, membership, layout));
+        let next = self.reconciler.layout_when_due(context, history, &set, stagger);
         next.or_else(|| self.consensus.orphaned_proposal(context, self.layouts.id(), stagger))
     }
 

@@ -101,7 +101,7 @@ pub(crate) async fn plan(State(app): State<Arc<App>>, request: Request) -> Resul
             if let Some(planned) = body.base.filter(|base| *base != current) {
                 return Err(ChangeError::Stale { planned, current }.into());
             }
-            let (layout, plan) = node.plan_all(&changes)?;
+            let (layout, plan) = node.plan_all(&changes).map_err(ChangeError::from)?;
             let before = (node.rings().replication(), node.rings().layout().len());
             let after = (changes.replication.unwrap_or(before.0), layout.len());
             Ok::<_, ApiError>((layout, plan, node.layout_snapshot(), [before, after]))
