@@ -240,7 +240,8 @@ pub enum ShardMessage {
     Forward {
         /// The request id, echoed in the response.
         request: RequestId,
-        /// The number of times that it has been forwarded, or 0 for a retry under the same id.
+        /// The number of times that it has been forwarded, or 0 for a retry under the same id. The highest bit is set
+        /// if the request needs a quorum in every region.
         hops: u8,
         /// The client's request.
         body: Request,

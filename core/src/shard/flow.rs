@@ -56,6 +56,11 @@ impl Flow {
         self.pushes.values().any(|push| push.to == *peer) || self.awaited.values().any(|(from, _)| from == peer)
     }
 
+    /// Returns true if a repair is on its way to a peer.
+    pub(super) fn is_repairing(&self, peer: &NodeId) -> bool {
+        self.pushes.values().any(|push| push.to == *peer && push.is_repair)
+    }
+
     pub(super) fn end_push(&mut self, request: RequestId) {
         self.push_bytes -= self.pushes.remove(&request).map_or(0, |push| push.bytes);
     }

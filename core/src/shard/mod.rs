@@ -36,7 +36,7 @@ use self::listing::Listings;
 use self::load_queue::{LoadQueue, Waiter};
 use self::replica::{ReplicaWrite, RequestHeader};
 pub use self::report::SharedParts;
-use self::requests::Requests;
+use self::requests::{Reach, Requests};
 use self::store::Context;
 use self::store::barrier::Deferred;
 #[cfg(feature = "sim")]
@@ -103,7 +103,9 @@ impl<S: Storage> Shard<S> {
         self.context.effects.begin(now);
         match input {
             Input::Message { from, envelope } => self.on_message(&from, envelope),
-            Input::Request { token, request } => self.requests.on_request(&mut self.context, token, request),
+            Input::Request { token, request } => {
+                self.requests.on_request(&mut self.context, token, request, Reach::Local);
+            }
             Input::List { token, request } => self.listings.begin(&mut self.context, token, request, Scope::Ring),
             Input::Timer => self.resume_loaded(),
             Input::Durable { upto } => self.on_durable(upto),
@@ -111,6 +113,13 @@ impl<S: Storage> Shard<S> {
             Input::Control(event) => self.on_control(event.0),
             Input::Stop => self.context.close_leases(),
         }
+        self.end_step(now)
+    }
+
+    /// Like a [step](Self::step) with [`Input::Request`], for a request that needs a strict quorum in every region.
+    pub fn request_in_all_regions(&mut self, now: Time, token: Token, request: Request) -> Outputs<'_, Output> {
+        self.context.effects.begin(now);
+        self.requests.on_request(&mut self.context, token, Request { sloppy: false, ..request }, Reach::AllRegions);
         self.end_step(now)
     }
 

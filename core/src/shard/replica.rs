@@ -9,7 +9,7 @@ use crate::id::{Key, NodeId, RequestId};
 use crate::layout::{Layout, LayoutId};
 use crate::message::{Rejection, ReplicaResponse, ShardMessage};
 use crate::planted::planted;
-use crate::storage::Storage;
+use crate::storage::{Storage, StorageError};
 
 /// The header of a request to a replica.
 #[derive(Clone, Copy, Debug)]
@@ -165,6 +165,8 @@ impl<S: Storage> Context<S> {
             self.effects.event(|| EventKind::DotRefused { key: key.clone() });
             planted!(self.bugs(), AcknowledgeCovered, return Ok(ReplicaResponse::Written));
             self.note_stored_dot(key, fresh);
+            // The coordinator may count this as a vote.
+            self.enqueue(key).map_err(Rejection::Storage)?;
             return Err(Rejection::CoveredDot(held));
         }
         if set.contains(fresh) && !held.contains(fresh) && self.is_sealed(slice, fresh) {
@@ -173,6 +175,7 @@ impl<S: Storage> Context<S> {
         }
         self.merge_into(key, held, set).map_err(Rejection::Storage)?;
         self.note_stored_dot(key, fresh);
+        self.enqueue(key).map_err(Rejection::Storage)?;
         Ok(ReplicaResponse::Written)
     }
 
@@ -199,13 +202,34 @@ impl<S: Storage> Context<S> {
         self.respond_after(self.hint_pending_seq(target, key), header.from, header.request, key, result);
     }
 
-    /// Merges an object from hinted handoff or from a former owner.
+    /// Merges an object from hinted handoff, from a former owner or from another region.
     pub(super) fn serve_hand_off(&mut self, header: RequestHeader<'_>, key: &Key, set: &SiblingSet) {
-        let result = self.check_layout(header.from, header.layout);
-        let result = result.and_then(|()| {
-            let merged = self.load_to_write(key).and_then(|held| self.merge_into(key, held, set));
-            merged.map(|_| ReplicaResponse::Written).map_err(Rejection::Storage)
+        let result = self.check_layout(header.from, header.layout).and_then(|()| {
+            let merged = match self.has_own_outbox(header.from) {
+                true => self.merge_and_relay(key, set),
+                false => self
+                    .load_to_write(key)
+                    .and_then(|held| self.merge_into(key, held, set))
+                    .and_then(|_| self.enqueue(key)),
+            };
+            merged.map(|()| ReplicaResponse::Written).map_err(Rejection::Storage)
         });
         self.respond(header.from, header.request, key, result);
+    }
+
+    /// Merges an object from another region and, if it is new, passes it to the other owners in this one. The sender
+    /// checks that they have it.
+    fn merge_and_relay(&mut self, key: &Key, set: &SiblingSet) -> Result<(), StorageError> {
+        let (at, held) = (Position::of(key), self.load_to_write(key)?);
+        // An owner that is still pulling could not tell which versions are dead.
+        let set = self.strip(at, &held, set).into_owned();
+        if self.merge_into(key, held.clone(), &set)? != held {
+            let routing = self.routing().clone();
+            for owner in self.local_peers(key).into_iter().filter(|owner| !routing.down.contains(owner)) {
+                let repair = ShardMessage::Repair { layout: routing.rings.id, key: key.clone(), set: set.clone() };
+                self.send(owner, at.slice(), repair);
+            }
+        }
+        Ok(())
     }
 }

@@ -1,9 +1,10 @@
 //! Work that one module of a shard queues for another within the same step. Direct calls would nest as deep as the
 //! write queue is long: a local response may complete its request, and a completed write starts the next one.
 
-use crate::causality::GcWatermark;
+use crate::causality::{GcWatermark, SiblingSet};
 use crate::hash::Slice;
 use crate::id::{Key, RequestId};
+use crate::layout::RegionId;
 use crate::message::{ListMessage, Rejection, ReplicaResponse, TombstoneGcMessage};
 
 /// A unit of deferred work.
@@ -31,6 +32,10 @@ pub(super) enum Task {
     ClockJumped,
     /// A member has reported its clock: resume the writes waiting for that.
     ClockReported,
+    /// A write has met its quorum: send it to the other regions.
+    Acknowledged { key: Key, set: SiblingSet },
+    /// A slice has a new row in the outbox for a region.
+    Enqueued { region: RegionId, slice: Slice },
     /// Deliver a newly stored hint.
     Deliver,
     /// A slice's last hint may be gone: report to the control plane which slices hold no data for other owners.

@@ -9,6 +9,9 @@
 //! the peer's set, and sends the result back if the peer is stale. Large objects go through `pushes` instead, from both
 //! sides, and the exchange pauses until they have arrived.
 //!
+//! Between regions, the outbox delivers nearly everything. So an owner compares only with its counterpart, the owner at the
+//! same place in the other region's preference list, and only in every tenth turn.
+//!
 //! Every request and response waits until the data it exposes is durable. If a response times out, the exchange is
 //! aborted and the slice is compared again in its next turn.
 
@@ -30,7 +33,10 @@ use crate::id::{Key, NodeId, RequestId};
 use crate::limits;
 use crate::merkle::{Arcs, Sum, TreeNode};
 use crate::message::{AntiEntropyMessage, AntiEntropyRequest, AntiEntropyResponse, Rejection, ShardMessage};
+use crate::node::RoutingSnapshot;
 use crate::prefetch::POLL_INTERVAL;
+use crate::ring::PositionRange;
+use crate::shard::flow::Flow;
 use crate::shard::replica::RequestHeader;
 use crate::shard::store::{Context, rows};
 use crate::sorted::{SortedMap, SortedSet};
@@ -53,6 +59,8 @@ pub(super) struct AntiEntropy {
     shared: SortedMap<Slice, Arc<SortedMap<NodeId, Arcs>>>,
     /// The time at which each slice is next compared with all its other owners.
     due: BTreeSet<(Time, Slice)>,
+    /// The number of each slice's current turn, modulo [`limits::REMOTE_EXCHANGE_TURNS`].
+    turns: SortedMap<Slice, u8>,
     /// The slices that are due for an exchange with each peer.
     waiting: SortedMap<NodeId, SortedSet<Slice>>,
     /// The exchanges in progress, at most one per peer.
@@ -67,7 +75,7 @@ impl AntiEntropy {
     fn shared<S: Storage>(&mut self, context: &mut Context<S>, slice: Slice) -> Arc<SortedMap<NodeId, Arcs>> {
         let Some(routing) = &context.routing else { return Arc::default() };
         let shared = &mut self.shared;
-        shared.entry(slice).or_insert_with(|| Arc::new(Arcs::shared(routing.rings.ring(), slice, &routing.me))).clone()
+        shared.entry(slice).or_insert_with(|| Arc::new(shared_arcs(routing, slice))).clone()
     }
 
     fn serve<S: Storage>(
@@ -98,17 +106,21 @@ impl AntiEntropy {
 
     /// Queues a due slice for each peer with which this node initiates exchanges.
     fn queue_turns<S: Storage>(&mut self, context: &mut Context<S>, slice: Slice) {
+        let turn = self.turns.entry(slice).or_insert(slice.number());
+        *turn = (*turn + 1) % limits::REMOTE_EXCHANGE_TURNS;
+        let is_local = *turn != 0;
         if context.routing.as_ref().is_some_and(|routing| routing.rings.layout().len() >= root_batches::OWNERS_MIN) {
-            return self.send_roots(context, slice);
+            return self.send_roots(context, slice, is_local);
         }
         let Some(routing) = context.routing.clone().filter(|_| context.can_compare(slice)) else { return };
         let shared = self.shared(context, slice);
-        for peer in shared.keys().filter(|peer| **peer > routing.me && !routing.down.contains(*peer)) {
+        let peers = shared.keys().filter(|peer| !(is_local && routing.rings.is_remote(peer)));
+        for peer in peers.filter(|peer| **peer > routing.me && !routing.down.contains(*peer)) {
             self.waiting.entry(peer.clone()).or_default().insert(slice);
         }
     }
 
-    fn send_roots<S: Storage>(&mut self, context: &mut Context<S>, turn: Slice) {
+    fn send_roots<S: Storage>(&mut self, context: &mut Context<S>, turn: Slice, is_local: bool) {
         let routing = context.routing().clone();
         let mut batches = self.batches.take().unwrap_or_else(|| {
             let mut pairs = Vec::new();
@@ -118,7 +130,9 @@ impl AntiEntropy {
             }
             RootBatches::new(pairs, &context.start.slices)
         });
-        for (peer, slice) in batches.of_turn(turn) {
+        for (peer, slice) in
+            batches.of_turn(turn).into_iter().filter(|(peer, _)| !(is_local && routing.rings.is_remote(peer)))
+        {
             let Some(root) = self.root(context, &peer, slice) else { continue };
             let (request, layout, comparison) =
                 (context.next_request_id(), routing.rings.id, AntiEntropyRequest::Root(root));
@@ -260,7 +274,9 @@ impl AntiEntropy {
             // A listing has revealed that the tree is broken.
             return self.begin_waiting(context);
         }
-        if matches!(exchange.awaiting, Awaiting::Again(_) | Awaiting::Pushes) && context.flow.is_busy(peer) {
+        // Under steady writes, some other object is always on its way between two regions.
+        let is_busy = if context.routing().rings.is_remote(peer) { Flow::is_repairing } else { Flow::is_busy };
+        if matches!(exchange.awaiting, Awaiting::Again(_) | Awaiting::Pushes) && is_busy(&context.flow, peer) {
             // Short transfers resume the exchange promptly, and long ones are checked rarely.
             let (now, pause) = (context.effects.now, context.effects.now.since(exchange.sent_at) / 4);
             exchange.due = now + pause.clamp(Duration::from_millis(1), probes::CHECK_INTERVAL);
@@ -367,6 +383,24 @@ impl AntiEntropy {
     }
 }
 
+/// Returns the arcs of a slice that this node compares with each other owner.
+fn shared_arcs(routing: &RoutingSnapshot, slice: Slice) -> SortedMap<NodeId, Arcs> {
+    let (rings, me) = (&routing.rings, &routing.me);
+    let mut shared = Arcs::shared(rings.ring(), slice, me);
+    for (_, remote) in rings.remote_rings() {
+        let mut first = slice.first();
+        for (last, _) in rings.arcs_in_all_regions(slice) {
+            let place = rings.ring().preference_list(last).primaries().iter().position(|owner| owner == me);
+            if let Some(counterpart) = place.and_then(|place| remote.ring.preference_list(last).primaries().get(place))
+            {
+                shared.entry(counterpart.clone()).or_default().push(PositionRange { first, last });
+            }
+            first = Position(last.0.saturating_add(1));
+        }
+    }
+    shared
+}
+
 fn note_compared<S: Storage>(context: &mut Context<S>, peer: &NodeId, slice: Slice, differing: u32) {
     context.effects.detail(|| EventKind::Compared { peer: peer.clone(), slice: slice.number(), differing });
     context.numbers.exchanges += 1;
@@ -401,7 +435,7 @@ impl Job for AntiEntropy {
             ShardMessage::Exchange(AntiEntropyMessage::Ask { question: comparison, .. })
                 if context.can_compare(slice) =>
             {
-                let compute = || Arc::new(Arcs::shared(context.routing().rings.ring(), slice, &context.start.node));
+                let compute = || Arc::new(shared_arcs(context.routing(), slice));
                 if let Some(arcs) = self.shared.get(&slice).map_or_else(compute, Arc::clone).get(from) {
                     compare::prefetch(context, slice, arcs, comparison);
                 }

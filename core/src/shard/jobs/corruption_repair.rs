@@ -104,9 +104,10 @@ impl Repairs {
         let owners = reading.ring.preference_list(Position::of(key)).primaries();
         let others: Vec<&NodeId> = owners.iter().filter(|node| **node != routing.me).collect();
         let needed = (owners.len() + 1 - super::sources::min_quorum(reading, owners)).min(others.len()).max(1);
-        let synced = others.iter().filter(|node| heal.synced.contains(**node)).count();
+        let is_source = |node: &&NodeId| others.contains(node) || others.is_empty() && routing.rings.is_remote(node);
+        let synced = heal.synced.iter().filter(is_source).count();
         let all_responded = context.other_owners(key).iter().all(|node| heal.has_responded(node));
-        if synced < needed && !all_responded {
+        if (synced < needed || others.is_empty()) && !all_responded {
             return;
         }
         let merged = SiblingSet::merged(heal.sets.values());

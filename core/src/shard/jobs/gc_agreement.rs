@@ -68,6 +68,8 @@
 //! A write that was never acknowledged may lose every durable replica and survive only in a message in flight. One
 //! owner may then return it while the others drop it, until the key is written again.
 //!
+//! The owners of all regions take part, so a write that is still in an outbox keeps its part from being agreed.
+//!
 //! A member that is dead, unsynced or on a different layout blocks all garbage collection. This is unavoidable, because
 //! its hints and replicas could contain anything. Collection resumes once the member responds again or leaves the
 //! layout.
@@ -135,7 +137,7 @@ impl Round {
     /// part, or arc by arc for owners that only support whole-arc digests.
     fn evaluate(&mut self, rings: &Rings, slice: Slice) -> bool {
         let mut all = true;
-        for run in runs_of(rings.ring(), slice) {
+        for run in runs_of(rings, slice) {
             for (_, part) in run.parts(slice) {
                 let below_bound = place_below_bound(part).is_some_and(|place| self.digests_match(&run, place));
                 if below_bound || self.digests_match(&run, part.first) {
@@ -240,7 +242,7 @@ impl Agreements {
             Stage::Sealing => members.into_iter().filter(|node| !round.sealed.contains(node)).collect(),
             Stage::Comparing => {
                 let owners: SortedSet<&NodeId> =
-                    routing.rings.ring().arcs_of(slice).flat_map(|(_, owners)| owners).collect();
+                    routing.rings.arcs_in_all_regions(slice).flat_map(|(_, owners)| owners).collect();
                 if owners.iter().all(|owner| round.compared.contains_key(*owner)) {
                     // The digests did not match, so start another attempt.
                     round.compared.clear();

@@ -136,7 +136,7 @@ fn survey_tree<S: Storage>(
     let routing = context.routing().clone();
     let mut parts: Vec<(TreeNode, PositionRange)> = Vec::new();
     let mut digests = BTreeMap::new();
-    for run in runs_of(routing.rings.ring(), slice).iter().filter(|run| run.owners.contains(&&routing.me)) {
+    for run in runs_of(&routing.rings, slice).iter().filter(|run| run.owners.contains(&&routing.me)) {
         let (nodes, ranges): (Vec<TreeNode>, Vec<PositionRange>) = run.parts(slice).unzip();
         let sums = context.sums_on(slice, &Arcs::of(run.range), nodes.iter().copied())?;
         for (part, sum) in ranges.iter().zip(sums) {
@@ -289,7 +289,7 @@ impl Job for Surveys {
 
     fn prefetch<S: Storage>(&self, context: &Context<S>, _: &NodeId, slice: Slice, message: &ShardMessage) {
         if let ShardMessage::Collection(TombstoneGcMessage::Compare { .. }) = message {
-            let runs = runs_of(context.routing().rings.ring(), slice);
+            let runs = runs_of(&context.routing().rings, slice);
             for run in runs.iter().filter(|run| run.owners.contains(&&context.start.node)) {
                 context.prefetch_sums(slice, &Arcs::of(run.range));
             }

@@ -76,7 +76,7 @@ impl Scan {
     /// Prefetches the objects of the current offer, or else of the next.
     fn prefetch<S: Storage>(&self, context: &Context<S>, slice: Slice) {
         if let Some(offer) = &self.offer {
-            return context.prefetch_keys(offer.objects.keys().map(|(_, key)| key));
+            return offer.objects.keys().for_each(|(_, key)| context.prefetch_for_write(key));
         }
         let ranges =
             unowned_ranges(context.routing().rings.ring(), slice, &context.start.node).map(rows::row_key_range);
@@ -276,7 +276,8 @@ impl Leftovers {
         pushes::push(context, to.clone(), request, key.clone(), set);
     }
 
-    /// Drops a page of objects that all owners hold, except those that have changed since.
+    /// Drops a page of objects that all owners hold, except those that have changed since or that another region
+    /// may still need.
     fn drop_page<S: Storage>(&mut self, context: &mut Context<S>, slice: Slice) {
         let Some(mut scan) = self.scans.remove(&slice) else { return };
         if !context.is_loaded(|| scan.prefetch(context, slice)) {
@@ -287,7 +288,7 @@ impl Leftovers {
         for ((_, key), (sum, owners)) in &offer.objects {
             assert!(owners.is_empty(), "every owner has confirmed {key:?}");
             let Ok(set) = context.peek(key) else { continue };
-            if rows::merkle_sum(key, &set) == *sum && context.remove(key, &set).is_ok() {
+            if rows::merkle_sum(key, &set) == *sum && !context.is_in_outbox(key) && context.remove(key, &set).is_ok() {
                 let key = key.clone();
                 context.effects.event(|| EventKind::LeftoverDropped { key });
             } else {

@@ -15,6 +15,8 @@ mod inventory;
 mod job;
 mod leftovers;
 mod long_keys;
+mod outbox;
+mod outbox_page;
 mod parts;
 mod probes;
 mod pushes;
@@ -129,6 +131,7 @@ jobs! {
     repairs: corruption_repair::Repairs,
     scrub: scrub::Scrub,
     hinted_handoff: hinted_handoff::HintedHandoff,
+    outbox: outbox::Outbox,
     leftovers: leftovers::Leftovers,
     clocks: clocks::ClockPolls,
     expiry: expiry::ExpiryScan,

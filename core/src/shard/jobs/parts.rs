@@ -5,8 +5,9 @@ use alloc::vec::Vec;
 
 use crate::hash::{Position, Slice};
 use crate::id::NodeId;
+use crate::layout::Rings;
 use crate::merkle::TreeNode;
-use crate::ring::{PositionRange, Ring};
+use crate::ring::PositionRange;
 
 /// The number of parts per slice: the nodes at one level of its Merkle tree.
 pub(super) const PARTS: u16 = 256;
@@ -39,15 +40,11 @@ pub(super) fn number_of(at: Position) -> u16 {
     TreeNode::leaf_at(at).index() / LEAVES_EACH
 }
 
-/// Splits a slice wherever its set of owners changes.
-pub(super) fn runs_of(ring: &Ring, slice: Slice) -> Vec<Run<'_>> {
+/// Splits a slice wherever its set of owners changes, in any region.
+pub(super) fn runs_of(rings: &Rings, slice: Slice) -> Vec<Run<'_>> {
     let mut runs: Vec<Run<'_>> = Vec::new();
     let mut first = slice.first();
-    for (last, owners) in ring.arcs_of(slice) {
-        if last < first {
-            continue;
-        }
-        let mut owners: Vec<&NodeId> = owners.iter().collect();
+    for (last, mut owners) in rings.arcs_in_all_regions(slice) {
         owners.sort_unstable();
         match runs.last_mut().filter(|run| run.owners == owners) {
             Some(run) => {

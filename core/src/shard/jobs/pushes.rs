@@ -80,9 +80,10 @@ pub(super) fn note_repair<S: Storage>(context: &mut Context<S>, key: &Key, repli
 fn serve_offer<S: Storage>(context: &mut Context<S>, from: &NodeId, request: RequestId, key: &Key, set: &SiblingSet) {
     context.send_watermark_if_stale(from, key, set);
     let is_stored = context.load(key).is_ok_and(|held| held.descends(set) && held.has_all_values());
+    let queued = if is_stored && !context.has_own_outbox(from) { context.enqueue(key) } else { Ok(()) };
     let (now, flow) = (context.effects.now, &mut context.flow);
     let result = if is_stored {
-        Ok(ReplicaResponse::Written)
+        queued.map(|()| ReplicaResponse::Written).map_err(Rejection::Storage)
     } else if flow.awaited.len() >= limits::PUSHES_MAX || flow.awaited.contains_key(key) {
         Err(Rejection::NotSynced)
     } else {

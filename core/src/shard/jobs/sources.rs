@@ -73,7 +73,13 @@ pub(super) fn missing_sources(
         let needed =
             sources.needed(reading.replication(), has_own, rings.fences_pulls(reading.id.version, rings.newest()));
         let done = others.iter().filter(|node| gave.synced.contains(**node)).count();
-        if done >= needed || others.iter().all(|node| has_given(node)) {
+        let is_complete = done >= needed || others.iter().all(|node| has_given(node));
+        if rings.changes_regions(reading.id.version, rings.newest()) || is_complete && done == 0 && !is_kept {
+            missing
+                .owners
+                .extend(rings.beside(reading).flat_map(|remote| missing_in_region(routing, remote, at, gave)));
+        }
+        if is_complete {
             continue;
         }
         let may_give = |node: &&&NodeId| gave.synced.contains(**node) || !routing.down.contains(**node);
@@ -98,6 +104,22 @@ pub(super) fn missing_sources(
         nodes.dedup();
     }
     missing
+}
+
+/// Returns the owners in another region that may still have needed data. They are needed while regions are added or
+/// removed, because a write may be in no other region yet, and by an owner that has no source in its own.
+fn missing_in_region(routing: &RoutingSnapshot, remote: &Active, at: Position, gave: &Completed) -> Vec<NodeId> {
+    let primaries = remote.ring.preference_list(at).primaries();
+    let others: Vec<&NodeId> = primaries.iter().filter(|node| !routing.left.contains_key(*node)).collect();
+    let remaining = others.iter().filter(|node| !is_lost(routing, remote, node)).count();
+    let sources = Sources { owners: primaries.len(), others: others.len(), remaining };
+    let is_fenced = routing.rings.fences_pulls(remote.id.version, routing.rings.newest());
+    let done = others.iter().filter(|node| gave.synced.contains(**node)).count();
+    let lacks_quorum = done < sources.needed(remote.replication(), false, is_fenced);
+    // Nothing waits for the hints of a removed region, so a sloppy write must be pulled from its only owner.
+    let is_leaving = |node: &NodeId| !routing.rings.layout().is_owner(node) && !routing.down.contains(node);
+    let silent = others.into_iter().filter(|node| !gave.synced.contains(*node) && !gave.unsynced.contains(*node));
+    silent.filter(|node| lacks_quorum || is_leaving(node)).cloned().collect()
 }
 
 /// Returns the minimum number of these owners in any quorum of their layout.

@@ -58,6 +58,7 @@ impl Coordination {
         options(&self.request).is_some_and(|own| options(&other.request) == Some(own))
             && last.since(first) <= DEADLINES_WITHIN
             && self.has_unchecked_expiry == other.has_unchecked_expiry
+            && self.reach == other.reach
     }
 }
 
@@ -215,9 +216,11 @@ impl<S: Storage> Coordinator<'_, S> {
             usable.last_run(|first| first.actor == dot.actor || self.context.decides_alone(self.position().slice()));
         let complete = usable.complete_run(fresh);
         planted!(self.context.bugs(), ContinueRunAfterCrash, complete = complete.or(earlier));
+        // An increment that this store has lost may survive in another region alone.
+        let is_grown = state.runs() >= limits::COUNTER_RUNS_GROWN && !self.routing.rings.layout().has_several_regions();
         let run = match (complete, earlier) {
             (Some(run), _) => run,
-            (None, Some(run)) if state.runs() >= limits::COUNTER_RUNS_GROWN && self.has_read_all_owners()? => run,
+            (None, Some(run)) if is_grown && self.has_read_all_owners()? => run,
             _ if state.runs() >= limits::COUNTER_RUNS_MAX => return Err(RequestError::CounterFull.into()),
             _ => dot,
         };

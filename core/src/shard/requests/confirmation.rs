@@ -41,7 +41,12 @@ impl<S: Storage> Coordinator<'_, S> {
         Rules { now, confirmed, resolution, has_scopes, bugs: context.bugs() }
     }
 
+    /// Returns the time up to which a read of all owners confirms expiry. It does not reach other regions, so with
+    /// several, only garbage collection does.
     fn passed_everywhere(&self) -> WallTime {
+        if self.routing.rings.layout().has_several_regions() {
+            return WallTime::default();
+        }
         self.context.clocks.slowest(self.context.effects.now).before(CLOCK_MARGIN)
     }
 

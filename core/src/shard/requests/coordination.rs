@@ -4,7 +4,7 @@ use alloc::boxed::Box;
 use alloc::string::String;
 use alloc::vec::Vec;
 
-use super::quorum::{Requirements, Round, RoundKind};
+use super::quorum::{Reach, Requirements, Round, RoundKind};
 use super::retry::Retry;
 use crate::causality::{ClientContext, Content, Dot, FreshDot, SiblingSet, VersionVector};
 use crate::change::Changed;
@@ -34,6 +34,7 @@ pub(super) struct Coordination {
     pub(super) id: RequestId,
     pub(super) origin: Origin,
     pub(super) request: Request,
+    pub(super) reach: Reach,
     /// The trace event that all work for the request is attributed to.
     pub(super) cause: Option<EventId>,
     /// The time at which it ends, with or without a reply.
@@ -171,6 +172,7 @@ impl Coordination {
             origin,
             value_bytes: request.value_bytes(),
             request,
+            reach: Reach::Local,
             context: None,
             cause,
             deadline,

@@ -10,7 +10,7 @@ use core::time::Duration;
 use super::coordination::{Coordination, Stage, Write};
 use super::coordinator::Coordinator;
 use super::mint::{MintError, Minted};
-use super::quorum::{QuorumState, Requirements, Round, RoundKind};
+use super::quorum::{QuorumState, Reach, Requirements, Round, RoundKind};
 use super::retry::Retry;
 use crate::causality::SiblingSet;
 use crate::error::{FallbackNode, RequestError};
@@ -110,7 +110,7 @@ impl<S: Storage> Coordinator<'_, S> {
         let transfer_time = self.transfer_time();
         let retry = Retry::new(self.context.effects.now, RETRY_INTERVAL, transfer_time);
         let mut round = Round::new(round_id, requirements, hedge_delay + transfer_time, retry, self.view);
-        if !is_write && self.is_busy {
+        if !is_write && self.is_busy && self.operation.reach == Reach::Local {
             self.shared.busy_reads = (self.shared.busy_reads + 1) % FULL_READ_EVERY;
             if self.shared.busy_reads != 0 {
                 round.keep_reserve(self.view);
@@ -189,12 +189,12 @@ impl<S: Storage> Coordinator<'_, S> {
             return self.on_proposal_response(from, result);
         }
         let now = self.context.effects.now;
-        let result = self.strip_stale_hints(from, result);
+        let (result, is_local) = (self.strip_stale_hints(from, result), self.operation.reach == Reach::Local);
         let Some(round) = self.operation.round() else { return };
         round.expiry_check_time = self.context.wall_now();
         match result {
             Ok(ReplicaResponse::Holds { set, synced }) if !round.is_write() => {
-                let took = round.waited_for(from, now).filter(|_| *from != self.routing.me);
+                let took = round.waited_for(from, now).filter(|_| *from != self.routing.me && is_local);
                 let value_bytes = if round.set_of(from).is_some() { 0 } else { set.value_bytes() };
                 let is_vote = round.record_read(from, set, synced);
                 let held = if round.set_of(from).is_some() { value_bytes } else { 0 };
@@ -241,7 +241,7 @@ impl<S: Storage> Coordinator<'_, S> {
     ) -> Result<ReplicaResponse, Rejection> {
         let Ok(ReplicaResponse::Holds { set, synced }) = result else { return result };
         let at = self.position();
-        if self.routing.rings.owns(from, at) {
+        if self.routing.rings.owns(from, at) || self.routing.rings.is_remote(from) {
             return Ok(ReplicaResponse::Holds { set, synced });
         }
         if !self.context.is_key_loaded(&self.operation.request.key) {

@@ -19,6 +19,7 @@ use core::time::Duration;
 use super::coordination::{CombinedChange, Coordination, Forwarded, Origin, Stage};
 use super::coordinator::Coordinator;
 use super::forwarded_writes::{Arrival, Idempotence, Lookup};
+use super::quorum::Reach;
 use super::retry::Retry;
 use super::shared_state::SharedState;
 use crate::error::RequestError;
@@ -39,6 +40,8 @@ use crate::time::Time;
 const FORWARD_RETRY: Duration = Duration::from_millis(500);
 /// The hop count that marks a retransmission under the same id. A first attempt never has it.
 const RETRANSMISSION: u8 = 0;
+/// The bit of the hop count that marks a request for all regions.
+pub(super) const ALL_REGIONS: u8 = 1 << 7;
 /// The time for which an unresponsive owner is chosen last.
 pub(super) const UNRESPONSIVE_PENALTY: Duration = Duration::from_secs(2);
 
@@ -59,7 +62,8 @@ impl<S: Storage> Coordinator<'_, S> {
         self.operation.applied.clear();
         for CombinedChange { origin, request, cause } in core::mem::take(&mut self.operation.combined) {
             let id = self.context.next_request_id();
-            self.shared.to_forward.push(Coordination::new(id, origin, request, cause, self.operation.deadline));
+            let change = Coordination::new(id, origin, request, cause, self.operation.deadline);
+            self.shared.to_forward.push(Coordination { reach: self.operation.reach, ..change });
         }
         self.forward_request();
     }
@@ -111,6 +115,7 @@ impl<S: Storage> Coordinator<'_, S> {
             Origin::Client(_) => 1,
             Origin::Peer { hops, .. } => hops.saturating_add(1),
         };
+        let hops = if operation.reach == Reach::AllRegions { hops | ALL_REGIONS } else { hops };
         let mut body = operation.request.clone();
         body.timeout = Some(operation.deadline.since(now).max(Duration::from_millis(1)));
         self.context.effects.cause = operation.cause;

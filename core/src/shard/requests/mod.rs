@@ -30,10 +30,14 @@ use core::mem;
 
 use self::coordination::{CombinedChange, Coordination, Origin, Stage};
 use self::coordinator::Coordinator;
+use self::forwarding::ALL_REGIONS;
 use self::quorum::KeyRouting;
+pub(super) use self::quorum::Reach;
 use self::shared_state::SharedState;
 use super::store::Context;
 use crate::change::Change;
+use crate::cluster_version::ClusterVersion;
+use crate::error::RequestError;
 use crate::event::EventKind;
 use crate::hash::{Position, Slice};
 use crate::id::{NodeId, RequestId, Token};
@@ -69,10 +73,16 @@ impl Requests {
     }
 
     /// Handles a client request.
-    pub(super) fn on_request<S: Storage>(&mut self, context: &mut Context<S>, token: Token, request: Request) {
+    pub(super) fn on_request<S: Storage>(
+        &mut self,
+        context: &mut Context<S>,
+        token: Token,
+        request: Request,
+        reach: Reach,
+    ) {
         let requested = || EventKind::Requested { operation: request.kind(), key: request.key.clone() };
         context.effects.cause = context.effects.beginning(requested);
-        self.begin(context, Origin::Client(token), request);
+        self.begin(context, Origin::Client(token), request, reach);
     }
 
     /// Handles a forwarded request, which may be a retransmission.
@@ -84,15 +94,18 @@ impl Requests {
         hops: u8,
         body: Request,
     ) {
+        let (reach, hops) =
+            (if hops & ALL_REGIONS == 0 { Reach::Local } else { Reach::AllRegions }, hops & !ALL_REGIONS);
         if self.shared.admit_forward(context, from, request, hops, &body) {
-            self.begin(context, Origin::Peer { node: from.clone(), request, hops: hops.max(1) }, body);
+            self.begin(context, Origin::Peer { node: from.clone(), request, hops: hops.max(1) }, body, reach);
         }
     }
 
-    fn begin<S: Storage>(&mut self, context: &mut Context<S>, origin: Origin, request: Request) {
+    fn begin<S: Storage>(&mut self, context: &mut Context<S>, origin: Origin, request: Request, reach: Reach) {
         self.free_capacity(context, request.value_bytes());
         let has_capacity = self.has_capacity(request.value_bytes());
-        let seen = match self.shared.admit(context, &origin, &request, has_capacity) {
+        let admitted = self.shared.admit(context, &origin, &request, has_capacity);
+        let seen = match admitted.and_then(|seen| check_reach(context, reach).map(|()| seen)) {
             Ok(seen) => seen,
             Err(error) => return self.shared.reply(context, &origin, request.kind(), &request.key, Err(error)),
         };
@@ -101,6 +114,7 @@ impl Requests {
         let deadline = context.effects.now + timeout;
         let operation = Box::new(Coordination {
             context: seen,
+            reach,
             ..Coordination::new(id, origin, request, context.effects.cause, deadline)
         });
         self.shared.open(&operation);
@@ -136,7 +150,12 @@ impl Requests {
         let is_busy = u32::try_from(pending).is_ok_and(|count| count > context.start.config.busy_from);
         let Some(operation) = self.operations.get_mut(&id) else { return };
         let routing = context.routing().clone();
-        let view = KeyRouting::new(&routing, Position::of(&operation.request.key));
+        let at = Position::of(&operation.request.key);
+        // The node that received it has no ring, so only a quorum in every region meets its clients' other requests.
+        if matches!(&operation.origin, Origin::Peer { node, .. } if routing.rings.is_foreign(node, at.slice())) {
+            (operation.reach, operation.request.sloppy) = (Reach::AllRegions, false);
+        }
+        let view = KeyRouting::new(&routing, at, operation.reach);
         let shared = &mut self.shared;
         work(&mut Coordinator { context, shared, routing: &routing, view, operation, is_busy, local_set: None });
         if matches!(operation.stage, Stage::Finished) {
@@ -284,4 +303,12 @@ impl Requests {
         self.with_each(context, |_| true, |coordinator| coordinator.abort());
         context.effects.cause = None;
     }
+}
+
+/// Rejects a request for all regions while a node may not understand it.
+fn check_reach<S: Storage>(context: &Context<S>, reach: Reach) -> Result<(), RequestError> {
+    if reach == Reach::Local || context.routing().rings.layout().cluster_version() >= ClusterVersion::REGIONS {
+        return Ok(());
+    }
+    Err(RequestError::NotReady { reason: "a quorum in all regions needs a finished upgrade".into() })
 }

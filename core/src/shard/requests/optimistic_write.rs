@@ -11,6 +11,7 @@
 //! * The coordinator does not store a proposal before it is decided, so one that no owner accepted is invisible.
 //! * An owner accepts no proposal for a key while one of its own is undecided. The coordinator and an acceptor are a
 //!   majority of at most three owners, so of two accepted proposals, one has replaced the other from the start.
+//!   That does not hold across regions, so a cluster with several makes no proposals.
 //! * A coordinator that finds its own dot in a response knows that it was accepted, and does not widen it.
 //! * The argument needs owners that remember what they accepted. After a restart or the repair of a corrupt object, an
 //!   owner neither makes nor accepts proposals until the earlier ones are too old to be widened.
@@ -53,6 +54,7 @@ impl<S: Storage> Coordinator<'_, S> {
             && self.context.start.config.optimistic_writes
             && routing.rings.layout().cluster_version() >= ClusterVersion::PROPOSALS
             && routing.rings.replication().r.get() == 2
+            && !routing.rings.layout().has_several_regions()
             && (2..=3).contains(&owners.len())
             && owners.iter().all(|owner| !routing.down.contains(owner))
             && self.context.is_synced_under(slice, routing.rings.reads_under(slice))

@@ -11,7 +11,7 @@ use core::time::Duration;
 
 use super::coordination::Stage;
 use super::coordinator::Coordinator;
-use super::quorum::RoundKind;
+use super::quorum::{Reach, RoundKind};
 use crate::causality::{SiblingSet, Version};
 use crate::error::RequestError;
 use crate::event::{EventKind, OperationKind};
@@ -21,6 +21,7 @@ use crate::message::ShardMessage;
 use crate::node::RoutingSnapshot;
 use crate::planted::planted;
 use crate::request::Success;
+use crate::shard::task::Task;
 use crate::storage::{Storage, StorageError};
 
 /// The time after the reply during which late responses are still used for read repair.
@@ -42,6 +43,9 @@ impl<S: Storage> Coordinator<'_, S> {
             Stage::Writing { write, .. } => Some(write.set.clone()),
             _ => None,
         };
+        if let Some(set) = written.as_ref().filter(|_| self.has_unreached_regions()) {
+            self.context.queue_task(Task::Acknowledged { key: self.operation.request.key.clone(), set: set.clone() });
+        }
         let Some(round) = self.operation.round() else { return };
         let lingered = round.linger_until.take().is_some();
         round.replied = true;
@@ -62,6 +66,10 @@ impl<S: Storage> Coordinator<'_, S> {
         self.reply(Ok(success));
         self.reschedule();
         self.evaluate();
+    }
+
+    fn has_unreached_regions(&self) -> bool {
+        self.operation.reach == Reach::Local && self.routing.rings.remote_rings().next().is_some()
     }
 
     /// Returns the client's view of a set, and its context. The context of a write covers only what it replaced.

@@ -14,7 +14,7 @@ use crate::config::Replication;
 use crate::error::{FallbackNode, Responders};
 use crate::hash::Position;
 use crate::id::{NodeId, RequestId};
-use crate::layout::Rings;
+use crate::layout::{Active, Rings};
 use crate::limits;
 use crate::node::RoutingSnapshot;
 use crate::sorted::{SortedMap, SortedSet};
@@ -37,6 +37,15 @@ impl Requirements {
     pub(super) fn votes_under(self, Replication { r, w, .. }: Replication) -> u8 {
         self.votes.unwrap_or_else(|| if self.kind == RoundKind::Write { w.get() } else { r.get() })
     }
+}
+
+/// The regions in which a request needs its quorum.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(in crate::shard) enum Reach {
+    /// The coordinator's region.
+    Local,
+    /// Every region. Such a quorum is always strict.
+    AllRegions,
 }
 
 /// The kind of round.
@@ -150,17 +159,18 @@ pub(super) struct KeyRouting<'a> {
     /// The owners that serve reads.
     owners: &'a [NodeId],
     replication: Replication,
+    reach: Reach,
     pub(super) down: &'a SortedSet<NodeId>,
     /// This node, which never counts as down.
     pub(super) me: &'a NodeId,
 }
 
 impl<'a> KeyRouting<'a> {
-    pub(super) fn new(routing: &'a RoutingSnapshot, at: Position) -> Self {
+    pub(super) fn new(routing: &'a RoutingSnapshot, at: Position, reach: Reach) -> Self {
         let rings = &*routing.rings;
         let reading = rings.reading(at.slice());
         let (owners, replication) = (reading.ring.preference_list(at).primaries(), reading.replication());
-        Self { rings, position: at, owners, replication, down: &routing.down, me: &routing.me }
+        Self { rings, position: at, owners, replication, reach, down: &routing.down, me: &routing.me }
     }
 
     /// Returns N, R and W of the layout that serves reads.
@@ -172,12 +182,26 @@ impl<'a> KeyRouting<'a> {
         self.down.contains(node) && node != self.me
     }
 
-    /// Yields the owners and the replication of each layout in which a write needs a quorum.
+    /// Yields the owners and the replication of each ring in which a write needs a quorum.
     fn write_owner_sets(self) -> impl DoubleEndedIterator<Item = (&'a [NodeId], Replication)> {
-        self.rings
-            .writing(self.position.slice())
-            .iter()
-            .map(move |active| (active.ring.preference_list(self.position).primaries(), active.replication()))
+        let layouts = self.rings.writing(self.position.slice()).iter();
+        layouts.flat_map(move |local| self.remote_owner_sets(local).chain([self.owner_set(local)]))
+    }
+
+    /// Yields the same for the rings in which a read needs a quorum, the local one first.
+    fn read_owner_sets(self) -> impl Iterator<Item = (&'a [NodeId], Replication)> {
+        let layouts = (self.reach == Reach::AllRegions).then(|| self.rings.reading(self.position.slice()));
+        let remote = layouts.into_iter().flat_map(move |local| self.remote_owner_sets(local));
+        iter::once((self.owners, self.replication)).chain(remote)
+    }
+
+    fn remote_owner_sets(self, local: &'a Active) -> impl DoubleEndedIterator<Item = (&'a [NodeId], Replication)> {
+        let remote = (self.reach == Reach::AllRegions).then(|| self.rings.beside(local));
+        remote.into_iter().flatten().map(move |remote| self.owner_set(remote))
+    }
+
+    fn owner_set(self, active: &'a Active) -> (&'a [NodeId], Replication) {
+        (active.ring.preference_list(self.position).primaries(), active.replication())
     }
 }
 
@@ -189,7 +213,7 @@ impl Round {
         retry: Retry,
         view: KeyRouting<'_>,
     ) -> Self {
-        let read = view.owners.iter().map(|owner| Member::new(owner, None));
+        let read = view.read_owner_sets().flat_map(|(owners, _)| owners).map(|owner| Member::new(owner, None));
         let members = if requirements.kind == RoundKind::Write { write_owners(view) } else { read.collect() };
         Self {
             id,
@@ -428,7 +452,8 @@ impl Round {
             let states = view.write_owner_sets().map(|owners| self.quorum_state_among(owners, view));
             return states.max().unwrap_or(QuorumState::Missed);
         }
-        match self.quorum_state_among((view.owners, view.replication), view) {
+        let states = view.read_owner_sets().map(|owners| self.quorum_state_among(owners, view));
+        match states.max().unwrap_or(QuorumState::Missed) {
             QuorumState::Met if self.is_absence_confirmed(view) => QuorumState::Met,
             QuorumState::Met if !self.has_reserve() && self.is_complete(view) => QuorumState::Missed,
             QuorumState::Met => QuorumState::Pending,
@@ -538,6 +563,7 @@ impl Round {
         }
         let is_vacant = |owner: &&Member| {
             !serves(owner)
+                && (view.reach == Reach::Local || view.rings.owns(&owner.node, view.position))
                 && !self.fallbacks_for(&owner.node).any(serves)
                 && self.fallbacks_for(&owner.node).count() < limits::FALLBACKS_PER_OWNER_MAX
         };

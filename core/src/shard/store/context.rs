@@ -152,11 +152,12 @@ impl<S: Storage> Context<S> {
         self.clocks.off_ms(self.effects.now)
     }
 
-    /// Returns true if other members are reachable, but too few of them have reported their clocks.
+    /// Returns true if other owners of this region are reachable, but too few members have reported their clocks.
     pub(in crate::shard) fn is_clock_unchecked(&self) -> bool {
         let routing = self.routing();
         let is_reachable = |node: &&NodeId| **node != routing.me && !routing.down.contains(*node);
-        let reachable = routing.rings.layout().owners().filter(is_reachable).take(2).count();
+        let local = routing.rings.ring().owners().iter().map(|owner| &owner.node);
+        let reachable = local.filter(is_reachable).take(2).count();
         planted!(self.bugs(), TrustOwnClock, return false);
         self.clocks.is_unchecked(self.effects.now, reachable)
     }

@@ -101,8 +101,7 @@ impl<S: Storage> Context<S> {
     /// Asks the slice's leader to agree with the other owners on a horizon, and on a watermark of at least `upto`.
     pub(in crate::shard) fn request_watermark(&mut self, slice: Slice, upto: GcWatermark, horizon: WallTime) {
         let Some(routing) = self.routing.clone().filter(|_| self.may_collect(slice)) else { return };
-        let primaries = routing.rings.ring().preference_list(slice.first()).primaries();
-        let Some(leader) = primaries.first() else { return };
+        let Some(leader) = routing.rings.owners_in_all_regions(slice.first()).next() else { return };
         let layout = routing.rings.id;
         let wanted = match self.supports_expiry() {
             true => TombstoneGcMessage::WantedSince { layout, upto, horizon },

@@ -12,8 +12,17 @@ use crate::sorted::SortedSet;
 use crate::storage::{Storage, StorageError};
 
 impl<S: Storage> Context<S> {
-    /// Returns the other owners of a key, under every layout that writes require.
+    /// Returns the owners from which a key can be repaired: the others in this region or, if there are none, those of
+    /// the other regions.
     pub(in crate::shard) fn other_owners(&self, key: &Key) -> SortedSet<NodeId> {
+        let local = self.local_peers(key);
+        let Some(routing) = self.routing.as_ref().filter(|_| local.is_empty()) else { return local };
+        let owners = routing.rings.owners_in_all_regions(Position::of(key));
+        owners.filter(|node| routing.rings.is_remote(node)).cloned().collect()
+    }
+
+    /// Returns the other owners of a key in this region, under every layout that writes require.
+    pub(in crate::shard) fn local_peers(&self, key: &Key) -> SortedSet<NodeId> {
         let Some(routing) = &self.routing else { return SortedSet::new() };
         let at = Position::of(key);
         let rings = routing.rings.writing(at.slice());

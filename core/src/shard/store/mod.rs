@@ -20,6 +20,7 @@ mod long_keys;
 mod lost;
 pub(super) mod marks;
 mod objects;
+pub(super) mod outbox;
 mod prefetch;
 pub(super) mod probes;
 mod responses;

@@ -121,8 +121,9 @@ impl<S: Storage> Context<S> {
         sum
     }
 
-    /// Prefetches a key, and for a corrupt one what [`Self::overwrite_corrupt`] reads.
+    /// Prefetches a key with its rows in the outbox, and for a corrupt one what [`Self::overwrite_corrupt`] reads.
     pub(in crate::shard) fn prefetch_for_write(&self, key: &Key) {
+        self.is_in_outbox(key);
         if rows::with_object_key(key, |place| self.storage.get(Space::Objects, place)).is_err() {
             let at = Position::of(key);
             self.prefetch_ranges(at.slice(), [TreeNode::leaf_at(at).range(at.slice())], limits::PAGE_ROWS_MAX);
