@@ -38,6 +38,7 @@ pub use schedule::consistency::ConsistencyOptions;
 pub use schedule::file::Recorded;
 pub use schedule::layout_change::LayoutChange;
 pub use schedule::program::ProgramCommand;
+pub use schedule::regions::{ALL_REGIONS_CLIENT, REGION_SEEDS, RegionAction};
 pub use schedule::strong_operation::StrongOperation;
 pub use schedule::workload::{Popularity, Workload};
 pub use schedule::{Schedule, Step};

@@ -13,6 +13,7 @@ mod outage;
 mod partitions;
 mod placement;
 mod recorded;
+mod regions;
 mod repair;
 mod replication;
 mod requests;

@@ -14,7 +14,7 @@ use crate::config::Strategy;
 use crate::event::{Event, EventKind, MessageKind};
 use crate::hash::Position;
 use crate::id::{Key, NodeId};
-use crate::layout::{LayoutId, Rings, Role};
+use crate::layout::{Active, LayoutId, Rings, Role};
 use crate::limits;
 use crate::membership::{Change, ChangeCause, ChangeKind, State};
 use crate::shard::{self, Shard};
@@ -100,7 +100,8 @@ impl Checker {
         }
         self.mark(CoverageMark::LayoutDecided);
         self.note_replication(rings);
-        if let Some(detail) = preference_lists::departure(rings.ring()) {
+        let regional = rings.regional(rings.newest());
+        if let Some(detail) = regional.rings().find_map(|(_, active)| preference_lists::departure(&active.ring)) {
             self.breaks(Invariant::ListsFollowTokens, cluster.now, detail);
         }
         let only_joins = |before: &&Arc<Rings>| {
@@ -112,7 +113,9 @@ impl Checker {
                 && before.layout().roles().all(stays)
         };
         let before = cluster.rings().filter(only_joins);
-        if let Some(detail) = before.and_then(|before| preference_lists::gain(before.ring(), rings.ring())) {
+        let mut regions = before.into_iter().flat_map(|before| before.regional(before.newest()).rings());
+        let gain = |(region, old): (_, &Active)| preference_lists::gain(&old.ring, rings.in_region(region).ring());
+        if let Some(detail) = regions.find_map(gain) {
             self.breaks(Invariant::JoinsMoveToJoiner, cluster.now, detail);
         }
     }

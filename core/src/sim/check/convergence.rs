@@ -12,7 +12,7 @@ use crate::config::Strategy;
 use crate::id::{Key, NodeId};
 use crate::membership::State;
 use crate::node::Node;
-use crate::salvage::KEY_INDEX_ROWS;
+use crate::salvage::{KEY_INDEX_ROWS, OUTBOX_ROWS};
 use crate::shard;
 use crate::sim::world::{Cluster, true_wall};
 use crate::storage::Space;
@@ -31,7 +31,7 @@ impl Checker {
             self.report(found);
             self.check_rejections(cluster.now, key, &set);
             let set = set.resolved(true_wall(cluster.now), cluster.setting.strategies.of(key) == Strategy::Lww);
-            self.check_crdt(cluster, key, &set, None, cluster.now);
+            self.check_crdt(cluster, key, &set, (None, None), cluster.now);
         }
     }
 
@@ -54,7 +54,7 @@ impl Checker {
 }
 
 pub(crate) fn layout_disagreement(cluster: &Cluster) -> Option<String> {
-    let all: BTreeSet<&NodeId> = cluster.present().map(|host| &host.node).collect();
+    let all: BTreeSet<&NodeId> = cluster.admissible().map(|host| &host.node).collect();
     let mut ids = BTreeSet::new();
     for host in cluster.present() {
         let Some(rings) = host.control().map(Node::rings) else {
@@ -65,7 +65,7 @@ pub(crate) fn layout_disagreement(cluster: &Cluster) -> Option<String> {
             return Some(format!("the layout on {} has the owners {owners:?} instead of {all:?}", host.node));
         }
         let store = host.control().map(Node::actor);
-        if rings.layout().role(&host.node).map(|role| role.store) != store {
+        if rings.layout().role(&host.node).map(|role| role.store) != store && all.contains(&host.node) {
             return Some(format!("the store of {} may not vote yet", host.node));
         }
         if !rings.is_all_settled() {
@@ -78,7 +78,7 @@ pub(crate) fn layout_disagreement(cluster: &Cluster) -> Option<String> {
 
 pub(crate) fn not_ready(cluster: &Cluster) -> Option<String> {
     let reasons: Vec<String> = cluster
-        .present()
+        .admissible()
         .filter_map(|host| match host.control() {
             Some(control) => control.not_ready().map(|reason| format!("{} cannot serve: {reason}", host.node)),
             None => Some(format!("{} is not running", host.node)),
@@ -100,6 +100,15 @@ pub(crate) fn membership_disagreement(cluster: &Cluster) -> Option<String> {
 pub(crate) fn hints_left(cluster: &Cluster) -> Option<String> {
     let host = cluster.present().find(|host| host.rows(Space::Hints) > 0)?;
     Some(format!("{} holds {} hints", host.node, host.rows(Space::Hints)))
+}
+
+pub(crate) fn outbox_left(cluster: &Cluster) -> Option<String> {
+    cluster.rings().filter(|rings| rings.layout().has_had_several_regions())?;
+    cluster.present().find_map(|host| {
+        let rows = host.stores().into_iter().flat_map(|store| store.memory().rows(Space::Meta));
+        let pending = rows.filter(|(row, _)| row.starts_with(OUTBOX_ROWS)).count();
+        (pending > 0).then(|| format!("{} has {pending} keys in its outbox", host.node))
+    })
 }
 
 /// Describes the first key that an owner cannot read.

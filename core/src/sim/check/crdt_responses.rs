@@ -6,12 +6,14 @@ use alloc::sync::Arc;
 use super::checker::Checker;
 use super::crdt::{Acknowledgement, Reading, changes_expiry};
 use super::invariant::Invariant;
+use super::responses::quorum_region;
 use crate::causality::{self, Dot, SiblingSet, VersionVector};
 use crate::change::Edit;
 use crate::config::Strategy;
 use crate::error::RequestError;
 use crate::hash::Position;
 use crate::id::{Key, Token};
+use crate::layout::RegionId;
 use crate::request::{Operation, Request, Success};
 use crate::shard::Shard;
 use crate::sim::clients::{Attempt, ClientCall};
@@ -81,8 +83,9 @@ impl Checker {
         let strict_order = (is_strict && self.overlapping()).then(|| self.oracle.acknowledgements());
         let written_after = if is_retry { Time::ZERO } else { open.began };
         let expiry = success.set.expires_at().filter(|_| !is_retry);
+        let region = quorum_region(cluster, open);
         let acknowledgement =
-            Acknowledgement { dot, seen, replaced, expiry, strict_order, written_after, at: cluster.now };
+            Acknowledgement { dot, seen, replaced, expiry, strict_order, region, written_after, at: cluster.now };
         self.crdts
             .acknowledge(key, token, acknowledgement, |dot| cluster.has_forgotten(Position::of(key).slice(), dot));
     }
@@ -93,12 +96,13 @@ impl Checker {
         cluster: &Cluster,
         key: &Key,
         set: &SiblingSet,
-        after: Option<u64>,
+        (after, region): (Option<u64>, Option<RegionId>),
         began: Time,
     ) {
         if self.crdts.has(key) {
             let last_writer_wins = cluster.setting.strategies.of(key) == Strategy::Lww;
-            let reading = Reading { after, began, now: cluster.now, skew: self.clocks.skew(), last_writer_wins };
+            let reading =
+                Reading { after, region, began, now: cluster.now, skew: self.clocks.skew(), last_writer_wins };
             let found = self.crdts.check(key, set, reading, &mut self.excuses);
             self.report(found);
         }

@@ -48,8 +48,9 @@ impl Checker {
         }
         let has_passed = |host: HostIndex| cluster.hosts[host].latest_wall(cluster.now).after(CLEARLY_OFF) >= deadline;
         // With a read quorum of one, a partitioned node has no other clock to compare with.
-        let is_compared =
-            self.replications.all().all(|quorums| quorums.r.get() > 1) && cluster.owners_of(key).len() > 1;
+        let mut rings = cluster.rings().into_iter().flat_map(|rings| rings.regional(rings.newest()).rings());
+        let is_compared = self.replications.all().all(|quorums| quorums.r.get() > 1)
+            && rings.all(|(_, active)| active.ring.preference_list(Position::of(key)).primaries().len() > 1);
         (0..cluster.hosts.len()).filter(|host| has_passed(*host)).count() > usize::from(is_compared)
             || self.clocks.latest_alone.after(CLEARLY_OFF) >= deadline
             || self.losses.is_beyond(key, dot, has_passed)

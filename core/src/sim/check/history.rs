@@ -81,7 +81,7 @@ impl History {
     pub fn read(&self, at: Time, seen: &Seen, strict: bool, before: u64) -> Vec<Violation> {
         let set = set_of(seen);
         let mut found = self.oracle.check_set(at, &seen.key, &set);
-        let shown = ReadResult { key: &seen.key, set: &set, strict, before };
+        let shown = ReadResult { key: &seen.key, set: &set, strict, region: None, before };
         // A context need not cover a write that may have been collected, together with all that it superseded.
         let may_be_collected = |dot| {
             self.oracle.is_obsolete_at(&seen.key, dot, at)

@@ -11,10 +11,13 @@ use super::verdict::CoverageMark;
 use crate::config::Strategy;
 use crate::hash::Position;
 use crate::id::Key;
+use crate::layout::RegionId;
 use crate::listing::{ListPage, ListedKey};
 use crate::sim::clients::OpenListing;
 use crate::sim::world::{Cluster, true_wall};
 use crate::time::Time;
+
+const NO_REGION: RegionId = RegionId(u16::MAX);
 
 impl Checker {
     /// Checks a page like a read: it must reflect every strict write acknowledged before it.
@@ -24,14 +27,20 @@ impl Checker {
             self.excuses.note(Exemption::RemovedNode, key);
             listing.may_be_stale.insert(key.clone());
         }
+        let region = Some(cluster.region_of(cluster.host_name(listing.host)));
+        listing.regions.extend(region);
         for ListedKey { key, set, .. } in &page.found {
             let (strict, before) = (self.overlapping() && !listing.may_be_stale.contains(key), listing.before_page);
             let slice = Position::of(key).slice();
             // Owners compare only their live dots, so a page may lack the discarded dot of a retried write.
             let forgotten = |dot| cluster.has_forgotten(slice, dot) || self.oracle.is_live_in(key, dot, set);
-            self.report(self.oracle.check_read(cluster.now, ReadResult { key, set, strict, before }, forgotten));
+            self.report(self.oracle.check_read(
+                cluster.now,
+                ReadResult { key, set, strict, region, before },
+                forgotten,
+            ));
             if set.live().all(|(_, version)| version.value.value().is_none_or(|value| !value.bytes.is_empty())) {
-                self.check_crdt(cluster, key, set, Some(if strict { before } else { 0 }), Time::ZERO);
+                self.check_crdt(cluster, key, set, (Some(if strict { before } else { 0 }), region), Time::ZERO);
             }
         }
     }
@@ -43,7 +52,9 @@ impl Checker {
         let twice = listing.found.windows(2).find(|pair| options.rank(&pair[0].0) >= options.rank(&pair[1].0));
         let mut broken: Vec<_> =
             twice.map(|pair| format!("{:?} was returned twice, or out of order", pair[1].0)).into_iter().collect();
-        let oracle = &self.oracle;
+        // If the pages came from different regions, only the writes to all regions must show.
+        let region = listing.regions.first().filter(|_| listing.regions.len() == 1).copied().unwrap_or(NO_REGION);
+        let (oracle, before) = (&self.oracle, (listing.before, Some(region)));
         if self.overlapping() {
             let shown = |key: &Key| {
                 listing.found.binary_search_by_key(&options.rank(key), |(key, _)| options.rank(key)).is_ok()
@@ -52,16 +63,13 @@ impl Checker {
                 let last_writer_wins = cluster.setting.strategies.of(key) == Strategy::Lww;
                 let may_expire = |dot, deadline| self.may_expire_in_lists(cluster, key, dot, deadline);
                 match shown(key) {
-                    false if oracle.stands(key, listing.before, last_writer_wins, may_expire) => {
+                    false if oracle.stands(key, before, last_writer_wins, may_expire) => {
                         broken.push(format!("{key:?} is missing"));
                     }
-                    false
-                        if oracle
-                            .stands(key, listing.before, last_writer_wins, |_, at| at <= true_wall(cluster.now)) =>
-                    {
+                    false if oracle.stands(key, before, last_writer_wins, |_, at| at <= true_wall(cluster.now)) => {
                         self.excuses.note(Exemption::ClockSkew, key);
                     }
-                    true if oracle.is_gone(key, listing.before) => broken.push(format!("{key:?} had been deleted")),
+                    true if oracle.is_gone(key, before) => broken.push(format!("{key:?} had been deleted")),
                     _ => {}
                 }
             }

@@ -39,7 +39,7 @@ pub(super) mod verdict;
 pub(super) use self::checker::Checker;
 pub(super) use self::convergence::{
     corrupt_replica, corrupt_strong_replica, diverged_replicas, hints_left, layout_disagreement,
-    membership_disagreement, misindexed_store, not_ready,
+    membership_disagreement, misindexed_store, not_ready, outbox_left,
 };
 pub(super) use self::crdt::CRDT_PREFIX;
 pub(super) use self::durability::{are_writes_kept, has_converged};

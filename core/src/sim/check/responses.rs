@@ -14,6 +14,7 @@ use crate::config::Strategy;
 use crate::event::OperationKind;
 use crate::hash::Position;
 use crate::id::{Key, Token};
+use crate::layout::RegionId;
 use crate::node::Node;
 use crate::request::{Reply, Success};
 use crate::sim::ClientOperation;
@@ -52,7 +53,8 @@ impl Checker {
             ClientOperation::Get { .. } | ClientOperation::Change { .. } => false,
         };
         let (key, strict) = (open.call.key(), removes && self.overlapping());
-        let shown = ReadResult { key, set: &success.set, strict, before: open.before };
+        let shown =
+            ReadResult { key, set: &success.set, strict, region: quorum_region(cluster, open), before: open.before };
         let slice = Position::of(key).slice();
         if let Some(missed) = self.oracle.check_read(cluster.now, shown, |dot| cluster.has_forgotten(slice, dot)) {
             let detail = format!("a delete or a write with a TTL was acknowledged and left a value: {}", missed.detail);
@@ -72,7 +74,8 @@ impl Checker {
             (Exemption::Retry, open.call.options.request_key.is_some()),
         ];
         let (key, strict) = (open.call.key(), is_blind && self.overlapping());
-        let shown = ReadResult { key, set: &success.set, strict, before: open.before };
+        let shown =
+            ReadResult { key, set: &success.set, strict, region: quorum_region(cluster, open), before: open.before };
         let slice = Position::of(key).slice();
         let missed = self.oracle.check_read(cluster.now, shown, |dot| cluster.has_forgotten(slice, dot));
         if let Some(found) = missed.or_else(|| self.oracle.check_replaced(cluster.now, shown))
@@ -133,11 +136,18 @@ impl Checker {
         let is_abandoned = success.answers.successful.iter().any(|node| self.outages.is_abandoned(cluster, node));
         let is_excused = self.excuses.excuse(key, &[(Exemption::RemovedNode, is_abandoned && !is_sloppy)]);
         let strict = self.overlapping() && !is_sloppy && !is_excused;
-        let read = ReadResult { key, set: &success.set, strict, before: open.before };
+        let read =
+            ReadResult { key, set: &success.set, strict, region: quorum_region(cluster, open), before: open.before };
         let stale = self.oracle.check_read(now, ReadResult { strict: self.overlapping(), ..read }, forgotten);
         let stale = stale.filter(|_| !is_excused && !self.excuses.excuse(key, &[(Exemption::SloppyQuorum, is_sloppy)]));
         self.report(stale);
-        self.check_crdt(cluster, key, &success.set, Some(if strict { open.before } else { 0 }), open.began);
+        self.check_crdt(
+            cluster,
+            key,
+            &success.set,
+            (Some(if strict { open.before } else { 0 }), read.region),
+            open.began,
+        );
         if cluster.setting.strategies.of(key) == Strategy::Lww {
             self.report(self.oracle.check_newest(now, read));
         }
@@ -192,6 +202,7 @@ impl Checker {
         written.into_iter().for_each(|(_, version)| self.oracle.know_version(key, dot, version));
         // Use the value that the client sent, not the one in the response: a retry may find the write superseded.
         self.oracle.acknowledge(now, key, dot, open.call.value().as_ref(), strict);
+        self.oracle.confine(key, quorum_region(cluster, open));
         if self.crdts.has(key) {
             self.note_crdt_write(cluster, (token, open), success, (dot, strict));
         }
@@ -200,4 +211,9 @@ impl Checker {
         let stores = success.answers.successful.iter().chain(targets).filter_map(|node| cluster.index(node)).collect();
         self.losses.promise(token, (dot, strict), stores, |replaced| self.oracle.is_past(key, replaced, dot));
     }
+}
+
+/// Returns the region of the node that received a request, or `None` for all.
+pub(super) fn quorum_region(cluster: &Cluster, open: &Attempt) -> Option<RegionId> {
+    (!open.call.needs_all_regions()).then(|| cluster.region_of(cluster.host_name(open.host)))
 }

@@ -8,6 +8,7 @@ use alloc::vec::Vec;
 use crate::causality::SiblingSet;
 use crate::hash::{Position, Slice};
 use crate::id::{Key, NodeId, Token};
+use crate::layout::RegionId;
 use crate::limits::STEP_ROWS_MAX;
 use crate::listing::{KeyRange, ListError, ListPage, ListRequest, SortedRequest, SortedWalk};
 use crate::rng::Rng;
@@ -84,6 +85,8 @@ pub(crate) struct OpenListing {
     pub(crate) before_page: u64,
     /// The keys that may have been read from a removed node that the others no longer wait for.
     pub(crate) may_be_stale: BTreeSet<Key>,
+    /// The regions that have served its pages.
+    pub(crate) regions: BTreeSet<RegionId>,
     pub(crate) found: Vec<(Key, SiblingSet)>,
     pub(crate) failures: u32,
 }

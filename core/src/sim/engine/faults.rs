@@ -9,18 +9,17 @@ use core::time::Duration;
 use super::World;
 use super::queue::Item;
 use crate::causality::Dot;
-use crate::cluster_version::ClusterVersion;
 use crate::event::EventKind;
 use crate::hash::{Position, Slice};
 use crate::id::{Key, NodeId};
-use crate::layout::{Active, Change, ExclusionReason};
-use crate::node::{LayoutRequest, Node};
+use crate::layout::{Active, Rings};
+use crate::node::Node;
 use crate::shard;
 use crate::sim::check::Scope;
 use crate::sim::clients::ListingOptions;
 use crate::sim::schedule::action::LeaderFault;
 use crate::sim::world::{Host, HostIndex, Link, Release};
-use crate::sim::{Action, Corruption, CrashEffect, DiskFault, Fault, LayoutChange};
+use crate::sim::{Action, Corruption, CrashEffect, DiskFault, Fault};
 use crate::sorted::SortedSet;
 use crate::storage::Space;
 use crate::view::ProcessState;
@@ -29,10 +28,6 @@ use crate::view::ProcessState;
 const TICK_SEEN_WITHIN: Duration = Duration::from_secs(20);
 /// The time between the start of a graceful shutdown and the exit of the process.
 const SHUTDOWN_DELAY: Duration = Duration::from_millis(200);
-/// The time within which the removal of an owner has either completed or been abandoned.
-const REMOVAL_WITHIN: Duration = Duration::from_secs(20);
-/// The cluster never shrinks below this many owners: with two, every decision would need both.
-const OWNERS_MIN: usize = 3;
 
 impl World {
     /// Applies an action at the current time.
@@ -209,16 +204,18 @@ impl World {
         self.can_decide(|owner| *owner == name, |_| false) && self.may_lose(host, &Scope::Store)
     }
 
-    /// Returns true if a write may have been acknowledged by fewer than W owners because the cluster had no more.
+    /// Returns true if a write may have been acknowledged by fewer than W owners because its region had no more.
     fn has_few_replicas(&self) -> bool {
-        let has_few = |active: &Active| active.layout.len() < usize::from(active.replication().w.get());
-        self.cluster.rings().is_some_and(|rings| Slice::all().any(|slice| has_few(rings.reading(slice))))
+        let has_few =
+            |(_, active): (_, &Active)| active.ring.owners().len() < usize::from(active.replication().w.get());
+        let lacks = |rings: &Rings, slice| rings.regional(rings.reading(slice)).rings().any(has_few);
+        self.cluster.rings().is_some_and(|rings| Slice::all().any(|slice| lacks(rings, slice)))
     }
 
     /// Returns true if a majority of the owners would still have their layout votes after the `loses` nodes lost their
     /// disks and the `goes` nodes were removed. Without that majority past decisions are unknown, and only a force can
     /// change the layout.
-    fn can_decide(&mut self, loses: impl Fn(&NodeId) -> bool, goes: impl Fn(&NodeId) -> bool) -> bool {
+    pub(super) fn can_decide(&mut self, loses: impl Fn(&NodeId) -> bool, goes: impl Fn(&NodeId) -> bool) -> bool {
         let Some(rings) = self.cluster.rings().cloned() else { return true };
         self.cluster.hosts.iter_mut().for_each(|host| host.note_votes(rings.layout()));
         let owners: Vec<&NodeId> = rings.layout().owners().filter(|owner| !goes(owner)).collect();
@@ -261,8 +258,8 @@ impl World {
     /// Returns the owners of a key if each has the write on disk or knows that it was superseded.
     fn owners_that_have(&self, key: &Key, dot: Dot) -> Option<SortedSet<HostIndex>> {
         let at = Position::of(key);
-        let owners = self.cluster.rings()?.ring().preference_list(at).primaries();
-        let indexes: SortedSet<HostIndex> = owners.iter().filter_map(|owner| self.cluster.index(owner)).collect();
+        let owners = self.cluster.rings()?.owners_in_all_regions(at);
+        let indexes: SortedSet<HostIndex> = owners.filter_map(|owner| self.cluster.index(owner)).collect();
         let has = |host: &HostIndex| {
             let store = self.cluster.hosts[*host].store_of(at.slice());
             self.cluster.hosts[*host].has_forgotten(at.slice(), dot)
@@ -296,93 +293,6 @@ impl World {
     pub(super) fn end_soon(&mut self, host: HostIndex, boot: u64) {
         self.cluster.hosts[host].ending = true;
         self.put(self.cluster.now + SHUTDOWN_DELAY, Item::End { host, boot });
-    }
-
-    /// Requests a layout change, unless it would leave too few owners for all replicas of a key.
-    fn change_layout(&mut self, host: HostIndex, change: &LayoutChange) {
-        let n = usize::from(self.cluster.replication().n.get());
-        let owners = self.staying_owners();
-        let shrinks =
-            matches!(change, LayoutChange::Leave | LayoutChange::Remove { .. } | LayoutChange::Replace { .. });
-        let moves = self.cluster.hosts[host].is_running() && !self.cluster.hosts[host].paused;
-        if !moves {
-            return self.spare(host, "its process is not running".into());
-        }
-        if let Some(replication) = change.as_replication() {
-            self.checker.note(Fault::Weigh);
-            let outputs = self.cluster.hosts[host].change_layout(self.cluster.now, replication.into());
-            return self.execute_outputs(host, outputs);
-        }
-        if shrinks && owners <= n.max(OWNERS_MIN) {
-            let reason = if n < OWNERS_MIN {
-                format!("there are only {owners} owners, and with fewer, a majority would need all of them")
-            } else {
-                format!("each key has {n} replicas, and there are only {owners} owners")
-            };
-            return self.spare(host, reason);
-        }
-        let own = self.cluster.hosts[host].node.clone();
-        let goes = |owner: &NodeId| match change {
-            LayoutChange::Leave => *owner == own,
-            LayoutChange::Remove { node } | LayoutChange::Replace { old: node, .. } => owner == node,
-            LayoutChange::Weigh { .. }
-            | LayoutChange::Revert
-            | LayoutChange::Force { .. }
-            | LayoutChange::Raise
-            | LayoutChange::Strategy { .. } => false,
-        };
-        if shrinks && !self.can_decide(|_| false, goes) {
-            let reason = "too few of the remaining owners would still have their layout votes";
-            return self.spare(host, reason.into());
-        }
-        if shrinks {
-            let gone = self.cluster.hosts.iter().map(|host| &host.node).filter(|node| goes(node)).cloned();
-            self.removals.extend(gone.map(|node| (node, self.cluster.now)).collect::<Vec<_>>());
-        }
-        let changes = |changes: Vec<Change>| LayoutRequest::Changes { base: None, changes };
-        let remove = |node: &NodeId| Change::Remove { node: node.clone(), why: ExclusionReason::Removed };
-        let (fault, request) = match change {
-            LayoutChange::Leave => {
-                self.checker.note(Fault::Leave);
-                let outputs = self.cluster.hosts[host].leave(self.cluster.now);
-                return self.execute_outputs(host, outputs);
-            }
-            LayoutChange::Remove { node } => (Fault::Remove, changes([remove(node)].into())),
-            LayoutChange::Replace { old, new } => {
-                let Some(store) = self.cluster.store_id(new) else { return };
-                let (old, new) = (old.clone(), new.clone());
-                (Fault::Replace, changes([Change::Replace { old, new, store }].into()))
-            }
-            LayoutChange::Weigh { node, weight } => {
-                let change = Change::Adjust { node: node.clone(), zone: None, weight: Some(*weight) };
-                (Fault::Weigh, changes([change].into()))
-            }
-            LayoutChange::Raise => (Fault::Raise, changes([Change::Raise { level: ClusterVersion::NEWEST }].into())),
-            LayoutChange::Strategy { prefix, strategy } => {
-                let change = Change::Strategy { prefix: prefix.clone(), strategy: *strategy };
-                (Fault::Strategy, changes([change].into()))
-            }
-            LayoutChange::Revert => (Fault::Revert, LayoutRequest::Revert),
-            LayoutChange::Force { lost } => {
-                (Fault::Force, LayoutRequest::Force { changes: lost.iter().map(remove).collect() })
-            }
-        };
-        self.checker.note(fault);
-        let outputs = self.cluster.hosts[host].request_layout_change(self.cluster.now, request);
-        self.execute_outputs(host, outputs);
-    }
-
-    /// Returns the number of owners whose removal has not been requested recently.
-    fn staying_owners(&mut self) -> usize {
-        let now = self.cluster.now;
-        self.removals.retain(|_, since| now.since(*since) < REMOVAL_WITHIN);
-        let stays = |owner: &&NodeId| !self.removals.contains_key(*owner);
-        self.cluster.rings().map_or(0, |rings| rings.layout().owners().filter(stays).count())
-    }
-
-    /// Reports why a layout change was skipped.
-    pub(super) fn spare(&mut self, host: HostIndex, reason: String) {
-        self.own_event(host, None, EventKind::ChangeSpared { reason });
     }
 
     fn set_clock(&mut self, host: HostIndex, jump_ms: i64, drift_ppm: i32) {

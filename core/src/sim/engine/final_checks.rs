@@ -11,10 +11,11 @@ use super::World;
 use crate::cluster_version::ClusterVersion;
 use crate::id::{Key, NodeId};
 use crate::layout::{Group, Layout};
+use crate::limits;
 use crate::node::Node;
 use crate::sim::check::{
     corrupt_replica, corrupt_strong_replica, diverged_replicas, hints_left, layout_disagreement,
-    membership_disagreement, misindexed_store, not_ready, wrong_number_of_voters,
+    membership_disagreement, misindexed_store, not_ready, outbox_left, wrong_number_of_voters,
 };
 use crate::sim::world::{HostIndex, true_wall};
 use crate::sim::{ClientOperation, Invariant, RequestOptions, StrongOperation, Verdict};
@@ -56,11 +57,13 @@ impl World {
         if is_calm && self.checker.oracle.keys().next().is_some() {
             let hints = HINTS_WITHIN + self.cluster.setting.repair.hint_interval * INTERVALS;
             self.wait_for(Invariant::HintsAreDrained, hints, |world| hints_left(&world.cluster));
-            let equal = CONVERGES_WITHIN + self.cluster.setting.repair.exchange_interval * INTERVALS;
+            let intervals = INTERVALS + 2 * self.remote_turns();
+            let equal = CONVERGES_WITHIN + self.cluster.setting.repair.exchange_interval * intervals;
             let corrupt = |world: &Self| corrupt_replica(&world.cluster, &world.checker);
             let diverged = |world: &Self| diverged_replicas(&world.cluster, &world.checker);
             // Before any read: anti-entropy must find divergence, and the scrub corruption.
             self.wait_for(Invariant::CorruptionIsRepaired, equal, corrupt);
+            self.wait_for(Invariant::HintsAreDrained, hints, |world| outbox_left(&world.cluster));
             self.wait_for(Invariant::ReplicasConverge, equal, diverged);
             self.read_everything();
             self.wait_for(Invariant::ReplicasConverge, equal, diverged);
@@ -126,7 +129,7 @@ impl World {
             wrong_number_of_voters(&world.cluster)
         });
         self.wait_for(Invariant::HealedCoreProgresses, RESPONSE_TIMEOUT, |world| {
-            let unready = world.cluster.present().find(|host| !world.is_ready(&host.node))?;
+            let unready = world.cluster.admissible().find(|host| !world.is_ready(&host.node))?;
             Some(format!("{} is not ready", unready.node))
         });
         let scrubbed = CONVERGES_WITHIN + self.cluster.setting.repair.exchange_interval * INTERVALS;
@@ -220,6 +223,12 @@ impl World {
         })
     }
 
+    /// Returns true if no node has a key that another region has yet to confirm.
+    #[must_use]
+    pub fn are_outboxes_empty(&self) -> bool {
+        outbox_left(&self.cluster).is_none()
+    }
+
     /// Returns true if no hints are left, and all replicas of the eventual keys are equal.
     pub(crate) fn has_converged(&self) -> bool {
         hints_left(&self.cluster).is_none() && diverged_replicas(&self.cluster, &self.checker).is_none()
@@ -231,12 +240,17 @@ impl World {
             && self.wait_for(Invariant::OneMembership, STABLE_WITHIN, |world| membership_disagreement(&world.cluster))
     }
 
+    /// Returns the number of anti-entropy turns in which regions are compared once, or 0 if there is only one region.
+    fn remote_turns(&self) -> u32 {
+        if self.layout().is_some_and(Layout::has_several_regions) { limits::REMOTE_EXCHANGE_TURNS.into() } else { 0 }
+    }
+
     /// Checks that an idle, converged cluster performs no repairs.
     fn stay_quiet(&mut self) {
         // Let repairs that were in flight at convergence finish first.
         self.run_until(self.cluster.now + self.cluster.setting.repair.exchange_interval);
         let before = self.checker.repairs;
-        self.run_until(self.cluster.now + self.cluster.setting.repair.exchange_interval * 2);
+        self.run_until(self.cluster.now + self.cluster.setting.repair.exchange_interval * self.remote_turns().max(2));
         let repairs = self.checker.repairs - before;
         if repairs > 0 {
             let detail = format!("{repairs} repairs, though all replicas were equal");

@@ -44,6 +44,7 @@ impl World {
         let listing = OpenListing {
             turn: 0,
             may_be_stale: BTreeSet::new(),
+            regions: BTreeSet::new(),
             host: 0,
             from: options.from.first(),
             after: None,

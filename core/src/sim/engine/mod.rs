@@ -11,6 +11,7 @@ mod faults;
 mod final_checks;
 mod findings;
 pub(super) mod key_on_disk;
+mod layout_changes;
 mod listing;
 mod liveness;
 mod merkle_view;
@@ -38,6 +39,7 @@ use crate::cluster_version::ClusterVersion;
 use crate::event::{Event, MessageKind};
 use crate::hash::StableHasher;
 use crate::id::NodeId;
+use crate::layout::Layout;
 use crate::node::Node;
 use crate::sim::check::{Checker, HealedCore, StrongChecker};
 use crate::sim::clients::{Clients, KeptResponses, Listings, StrongClients, WorkloadDriver};
@@ -205,6 +207,12 @@ impl World {
     #[must_use]
     pub fn cluster_version(&self, node: &NodeId) -> Option<ClusterVersion> {
         self.cluster.hosts[self.cluster.index(node)?].control().map(Node::cluster_version)
+    }
+
+    /// Returns the newest layout that any node has routed by.
+    #[must_use]
+    pub fn layout(&self) -> Option<&Layout> {
+        self.cluster.rings().map(|rings| rings.layout())
     }
 
     /// Returns the highest cluster version that a running node's release supports.

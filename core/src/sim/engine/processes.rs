@@ -9,7 +9,7 @@ use super::World;
 use super::queue::Item;
 use crate::cluster_version::ClusterVersion;
 use crate::event::{EventKind, LossReason};
-use crate::id::{Address, NodeId};
+use crate::id::{Address, NodeId, Region};
 use crate::sim::world::{HostIndex, HostOutput, Release, address_of};
 use crate::sim::{Fault, Invariant, Schedule};
 use crate::strong::Strong;
@@ -73,7 +73,7 @@ impl World {
         match after {
             _ if self.cluster.hosts[host].boot == 0 => {}
             Release::Newest if before < ClusterVersion::NEWEST => self.checker.note(Fault::Upgrade),
-            Release::Older if before == ClusterVersion::NEWEST => self.checker.note(Fault::Downgrade),
+            Release::Older if before >= ClusterVersion::NEWEST => self.checker.note(Fault::Downgrade),
             Release::Newest | Release::Older => {}
         }
     }
@@ -89,6 +89,16 @@ impl World {
     pub(crate) fn grow(&mut self) {
         let host = self.cluster.new_host(self.recording);
         self.start(host);
+    }
+
+    /// Like [`Self::add`], for a node in a region.
+    pub(super) fn add_in(&mut self, region: &Region) {
+        if self.cluster.hosts.len() < usize::from(Schedule::NODES_MAX) {
+            let host = self.cluster.new_host(self.recording);
+            self.cluster.hosts[host].set_region(region);
+            self.cluster.network.regions.insert(host, region.clone());
+            self.start(host);
+        }
     }
 
     /// Adds a node without seeds.
@@ -134,7 +144,7 @@ impl World {
                         self.strong_checker.conditions.reconfigured_at = self.cluster.now;
                         self.checker.note_passed(&self.cluster);
                         self.checker.check_layout(&self.cluster, &rings);
-                        self.cluster.observe_layout(rings);
+                        self.cluster.observe_layout(&rings);
                     }
                 }
                 HostOutput::Left => {

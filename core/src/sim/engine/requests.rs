@@ -72,7 +72,11 @@ impl World {
         if !self.cluster.hosts[host].is_running() {
             return self.fail_with(token, Outcome::Rejected("unreachable"), "connection refused: the node is down");
         }
-        let outputs = self.cluster.hosts[host].request(self.cluster.now, token, arrived.request.clone());
+        let (now, request) = (self.cluster.now, arrived.request.clone());
+        let outputs = match arrived.call.needs_all_regions() {
+            true => self.cluster.hosts[host].request_in_all_regions(now, token, request),
+            false => self.cluster.hosts[host].request(now, token, request),
+        };
         if let Some(event) = outputs.iter().find_map(requested) {
             self.clients.trace_from(event, token);
         }

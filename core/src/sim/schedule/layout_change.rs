@@ -7,14 +7,17 @@ use core::num::NonZeroU16;
 
 use serde::{Deserialize, Serialize};
 
+use super::regions::RegionAction;
 use crate::config::{Replication, Strategy};
 use crate::id::NodeId;
 
 /// [`LayoutChange`] cannot gain a variant without breaking programs that match on it. So in memory, a change of the
 /// replication is a strategy for this reserved prefix, followed by N, R and W.
 const REPLICATION_PREFIX: &str = "\0replication ";
+/// The same for a [`RegionAction`], followed by its description.
+const REGION_PREFIX: &str = "\0region ";
 
-/// A layout change requested by an operator. [`Self::replication`] creates one more kind.
+/// A layout change requested by an operator. [`Self::replication`] and [`Self::region`] create further kinds.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(from = "Stored", into = "Stored")]
 pub enum LayoutChange {
@@ -64,6 +67,19 @@ impl LayoutChange {
         Self::Strategy { prefix: format!("{REPLICATION_PREFIX}{n} {r} {w}"), strategy: Strategy::default() }
     }
 
+    /// Creates an action that concerns regions.
+    #[must_use]
+    pub fn region(action: &RegionAction) -> Self {
+        Self::Strategy { prefix: format!("{REGION_PREFIX}{action}"), strategy: Strategy::default() }
+    }
+
+    /// Returns the action, if this one concerns regions. Call it before matching on the variants.
+    #[must_use]
+    pub fn as_region(&self) -> Option<RegionAction> {
+        let Self::Strategy { prefix, .. } = self else { return None };
+        RegionAction::parse(prefix.strip_prefix(REGION_PREFIX)?)
+    }
+
     /// Returns the new N, R and W, if this is such a change. Call it before matching on the variants.
     #[must_use]
     pub fn as_replication(&self) -> Option<Replication> {
@@ -86,6 +102,7 @@ enum Stored {
     Raise,
     Strategy { prefix: String, strategy: Strategy },
     Replication(Replication),
+    Region(RegionAction),
 }
 
 impl From<Stored> for LayoutChange {
@@ -100,6 +117,7 @@ impl From<Stored> for LayoutChange {
             Stored::Raise => Self::Raise,
             Stored::Strategy { prefix, strategy } => Self::Strategy { prefix, strategy },
             Stored::Replication(replication) => Self::replication(replication),
+            Stored::Region(action) => Self::region(&action),
         }
     }
 }
@@ -108,6 +126,7 @@ impl From<LayoutChange> for Stored {
     fn from(change: LayoutChange) -> Self {
         match change {
             _ if let Some(replication) = change.as_replication() => Self::Replication(replication),
+            _ if let Some(action) = change.as_region() => Self::Region(action),
             LayoutChange::Leave => Self::Leave,
             LayoutChange::Remove { node } => Self::Remove { node },
             LayoutChange::Replace { old, new } => Self::Replace { old, new },

@@ -7,6 +7,7 @@ pub(super) mod describe;
 pub(super) mod file;
 pub(super) mod layout_change;
 pub(super) mod program;
+pub(super) mod regions;
 pub(super) mod strong_operation;
 pub(super) mod workload;
 

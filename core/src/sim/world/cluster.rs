@@ -11,7 +11,7 @@ use crate::causality::{Dot, SiblingSet};
 use crate::config::Replication;
 use crate::hash::{Position, Slice};
 use crate::id::{ActorId, Key, NodeId};
-use crate::layout::Rings;
+use crate::layout::{RegionId, Rings};
 use crate::node::Node;
 use crate::sim::Setting;
 use crate::storage::StorageError;
@@ -148,14 +148,15 @@ impl Cluster {
         self.owners_of(key).into_iter().filter_map(peek).collect()
     }
 
-    /// Returns the newest layout observed.
+    /// Returns the newest layout observed, as its home region sees it.
     pub(crate) const fn rings(&self) -> Option<&Arc<Rings>> {
         self.layout.as_ref()
     }
 
     /// Records that a node routes by this layout.
-    pub(crate) fn observe_layout(&mut self, rings: Arc<Rings>) {
+    pub(crate) fn observe_layout(&mut self, rings: &Rings) {
         if self.layout.as_ref().is_none_or(|before| before.id < rings.id) {
+            let rings = Arc::new(rings.in_region(rings.layout().home()).into_owned());
             let ring = rings.ring().hash();
             let replaced = self.layout.replace(rings).filter(|before| before.ring().hash() != ring);
             let is_bootstrapped = |before: &Arc<Rings>| {
@@ -177,11 +178,20 @@ impl Cluster {
         since.is_some_and(|since| since + duration <= self.now)
     }
 
-    /// Returns the owners of a key under the newest observed layout.
+    /// Returns the owners of a key in all regions, under the newest observed layout.
     pub(crate) fn owners_of(&self, key: &Key) -> Vec<HostIndex> {
-        let rings = self.rings();
-        let list = rings.map(|rings| rings.ring().preference_list(Position::of(key)).primaries());
-        list.unwrap_or_default().iter().filter_map(|owner| self.index(owner)).collect()
+        let owners = self.rings().into_iter().flat_map(|rings| rings.owners_in_all_regions(Position::of(key)));
+        owners.filter_map(|owner| self.index(owner)).collect()
+    }
+
+    /// Returns the region of a node.
+    pub(crate) fn region_of(&self, node: &NodeId) -> RegionId {
+        self.rings().map_or(RegionId::FIRST, |rings| rings.layout().region_id_of(node))
+    }
+
+    /// Returns the hosts that should become owners: all that have not left, unless their region has not been added.
+    pub(crate) fn admissible(&self) -> impl Iterator<Item = &Host> {
+        self.present().filter(|host| self.rings().is_none_or(|rings| host.has_region_in(rings.layout())))
     }
 
     /// Returns true if a write is below the GC watermark of any node, so that every owner has seen it.

@@ -7,12 +7,15 @@ use core::time::Duration;
 
 use super::bandwidth::Downlinks;
 use crate::event::LossReason;
-use crate::id::NodeId;
+use crate::id::{NodeId, Region};
 use crate::message::Lane;
 use crate::rng::Rng;
 use crate::sim::schedule::action;
 use crate::time::Time;
 use crate::view::LinkView;
+
+/// The extra latency between two regions, in each direction.
+const REGION_LATENCY: Duration = Duration::from_millis(40);
 
 /// The index of a host in the simulation.
 pub(crate) type HostIndex = usize;
@@ -56,6 +59,8 @@ pub(crate) struct DeliveryOutcome {
 pub(crate) struct Network {
     setting: action::Network,
     seed: u64,
+    /// The regions of the hosts that were started in one.
+    pub(crate) regions: BTreeMap<HostIndex, Region>,
     links: BTreeMap<(HostIndex, HostIndex), (Time, Link)>,
     senders: Vec<Sender>,
     clients: Rng,
@@ -69,7 +74,16 @@ impl Network {
     pub(crate) fn new(setting: action::Network, seed: u64) -> Self {
         let clients = Rng::labelled(seed, "network of clients");
         let repair_bytes = BTreeMap::new();
-        Self { setting, seed, links: BTreeMap::new(), senders: Vec::new(), clients, downlinks: None, repair_bytes }
+        Self {
+            setting,
+            seed,
+            regions: BTreeMap::new(),
+            links: BTreeMap::new(),
+            senders: Vec::new(),
+            clients,
+            downlinks: None,
+            repair_bytes,
+        }
     }
 
     /// Connects another node, which gets the next index.
@@ -87,7 +101,8 @@ impl Network {
     /// fault on one link does not shift the draws for the others.
     pub(crate) fn send(&mut self, now: Time, from: HostIndex, to: HostIndex) -> DeliveryOutcome {
         let link = self.links.get(&(from, to)).map(|(_, link)| *link).unwrap_or_default();
-        let setting = self.setting;
+        let distance = if self.regions.get(&from) == self.regions.get(&to) { Duration::ZERO } else { REGION_LATENCY };
+        let (setting, link) = (self.setting, Link { latency: link.latency + distance, ..link });
         let sender = &mut self.senders[from];
         let latency = setting.latency(&mut sender.rng) + link.latency;
         let (network, lossy) = (sender.rng.below(1_000_000), sender.rng.below(1_000_000));
@@ -198,7 +213,8 @@ impl Network {
 
     /// Returns the highest extra latency of any link.
     pub(super) fn longest_latency(&self) -> Duration {
-        self.links.values().map(|(_, link)| link.latency).max().unwrap_or_default()
+        let distance = if self.regions.is_empty() { Duration::ZERO } else { REGION_LATENCY };
+        self.links.values().map(|(_, link)| link.latency).max().unwrap_or_default() + distance
     }
 
     /// Stops all loss, delay and duplication.

@@ -15,10 +15,12 @@ use core::time::Duration;
 
 use super::exemption::{Excuses, Exemption};
 use super::invariant::Invariant;
+use super::oracle::do_quorums_meet;
 use super::verdict::Violation;
 use crate::causality::{CrdtType, Dot, SiblingSet, VersionVector};
 use crate::change::{Change, Edit, Expiry, Text};
 use crate::id::{Key, RequestKey, Token};
+use crate::layout::RegionId;
 use crate::sim::ClientOperation;
 use crate::sim::clients::ClientCall;
 use crate::time::{Time, WallTime};
@@ -56,6 +58,8 @@ pub(super) struct Acknowledgement {
     pub(super) expiry: Option<WallTime>,
     /// Its sequence number among all acknowledgements, if a write quorum of owners had it.
     pub(super) strict_order: Option<u64>,
+    /// The region of that quorum; `None` for all.
+    pub(super) region: Option<RegionId>,
     /// A time before it got its dot, which an earlier attempt may have minted.
     pub(super) written_after: Time,
     pub(super) at: Time,
@@ -81,6 +85,8 @@ struct Write {
 pub(super) struct Reading {
     /// It must reflect the strict writes up to this sequence number, or all acknowledged writes if `None`.
     pub(super) after: Option<u64>,
+    /// The region of its quorum; `None` for all.
+    pub(super) region: Option<RegionId>,
     pub(super) began: Time,
     pub(super) now: Time,
     /// The largest difference between two clocks so far.
@@ -171,7 +177,9 @@ impl Write {
     fn reflected(&self, reading: Reading) -> Option<&Acknowledgement> {
         let is_before =
             |order: Option<u64>| reading.after.is_none_or(|after| order.is_some_and(|order| order <= after));
-        self.acknowledgement.as_ref().filter(|acknowledged| is_before(acknowledged.strict_order))
+        self.acknowledgement
+            .as_ref()
+            .filter(|own| is_before(own.strict_order) && do_quorums_meet(own.region, reading.region))
     }
 
     fn is_among(&self, dots: &VersionVector) -> bool {

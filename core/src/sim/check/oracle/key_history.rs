@@ -7,6 +7,7 @@ use core::time::Duration;
 
 use crate::causality::{Dot, Timestamp, VersionVector};
 use crate::id::{ActorId, RequestKey};
+use crate::layout::RegionId;
 use crate::sorted::SortedMap;
 use crate::time::{Time, WallTime};
 
@@ -46,9 +47,23 @@ pub(crate) struct Acknowledged {
     pub(crate) value: Option<u64>,
     /// True if a write quorum of owners had it when it was acknowledged.
     pub(crate) strict: bool,
+    /// The region of that quorum; `None` for all.
+    pub(super) region: Option<RegionId>,
     /// The sequence number of the acknowledgement. A read must see the writes acknowledged before it began.
     pub(super) order: u64,
     pub(super) at: Time,
+}
+
+impl Acknowledged {
+    /// Returns true if a strict read in a region, or in all for `None`, must see it.
+    pub(super) fn binds(&self, reader: Option<RegionId>) -> bool {
+        self.strict && do_quorums_meet(self.region, reader)
+    }
+}
+
+/// Returns true if two quorums have a region in common. `None` stands for all.
+pub(crate) fn do_quorums_meet(one: Option<RegionId>, other: Option<RegionId>) -> bool {
+    one.zip(other).is_none_or(|(one, other)| one == other)
 }
 
 /// The history of one key.

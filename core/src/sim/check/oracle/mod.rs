@@ -16,12 +16,13 @@ use alloc::format;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 
-pub(crate) use self::key_history::Acknowledged;
+pub(crate) use self::key_history::{Acknowledged, do_quorums_meet};
 use self::key_history::{History, Minted, PRUNED_AFTER};
 use super::exemption::{Excuses, Exemption};
 use crate::causality::{Content, Dot, SiblingSet, Version, VersionVector};
 use crate::hash::{Position, Slice, StableHasher};
 use crate::id::{ActorId, Key, NodeId, RequestKey};
+use crate::layout::RegionId;
 use crate::sim::{Invariant, Violation};
 use crate::time::{Time, WallTime};
 use crate::value::Value;
@@ -67,6 +68,8 @@ pub(crate) struct ReadResult<'a> {
     pub(crate) set: &'a SiblingSet,
     /// True if a read quorum of owners responded.
     pub(crate) strict: bool,
+    /// The region of that quorum; `None` for all.
+    pub(crate) region: Option<RegionId>,
     /// The value of [`Oracle::acknowledgements`] when it began.
     pub(crate) before: u64,
 }
@@ -358,7 +361,8 @@ impl Oracle {
     pub(super) fn check_newest(&self, now: Time, read: ReadResult<'_>) -> Option<Violation> {
         let history = self.history(read.key).filter(|_| read.strict)?;
         let (shown, version) = read.set.live().next().filter(|(_, version)| version.value.value().is_some())?;
-        let mut before = history.expiring().filter(|(write, ..)| write.strict && write.order <= read.before);
+        let mut before =
+            history.expiring().filter(|(write, ..)| write.binds(read.region) && write.order <= read.before);
         let is_newer = |minted: &Minted| minted.timestamp.is_some_and(|timestamp| timestamp > version.stamp);
         let (newer, ..) = before.find(|(write, minted, _)| {
             is_newer(minted) && read.set.context().covers(write.dot) && history.stands_alone(write.dot)
@@ -373,7 +377,13 @@ impl Oracle {
         let order = self.acknowledgements;
         let value = value.map(hash_of);
         let history = self.keys.entry(key.clone()).or_default();
-        history.acknowledged.push(Acknowledged { dot, value, strict, order, at: now });
+        history.acknowledged.push(Acknowledged { dot, value, strict, region: None, order, at: now });
+    }
+
+    /// Records that the last acknowledged write of a key has its quorum in one region only.
+    pub(super) fn confine(&mut self, key: &Key, region: Option<RegionId>) {
+        let last = self.keys.get_mut(key).and_then(|history| history.acknowledged.last_mut());
+        last.into_iter().for_each(|write| write.region = region);
     }
 
     /// Checks that the versions in one response, or one replica, are consistent with the history.
@@ -412,7 +422,7 @@ impl Oracle {
         let history = self.history(read.key).filter(|_| read.strict)?;
         let mut before = history.acknowledged.iter().take_while(|write| write.order <= read.before);
         let missed = before.find(|write| {
-            let missed = write.strict && !read.set.context().covers(write.dot);
+            let missed = write.binds(read.region) && !read.set.context().covers(write.dot);
             let stands = |name: Dot| read.set.live().any(|(live, _)| live == name);
             let is_past = || history.may_be_forgotten(write.dot) || history.dots_of(write.dot).any(stands);
             missed && !(is_past() && forgotten(write.dot))
@@ -425,7 +435,7 @@ impl Oracle {
     pub(super) fn check_replaced(&self, now: Time, written: ReadResult<'_>) -> Option<Violation> {
         let history = self.history(written.key).filter(|_| written.strict)?;
         let mut before = history.acknowledged.iter().take_while(|write| write.order <= written.before);
-        let left = before.find(|write| write.strict && written.set.contains(write.dot))?;
+        let left = before.find(|write| write.binds(written.region) && written.set.contains(write.dot))?;
         let detail = format!("it is still live, although it was acknowledged at {}", left.at);
         Some(violation(Invariant::SiblingsFollowHistory, now, written.key, left.dot, &detail))
     }
@@ -469,7 +479,7 @@ impl Oracle {
     pub(super) fn stands(
         &self,
         key: &Key,
-        before: u64,
+        (before, region): (u64, Option<RegionId>),
         last_writer_wins: bool,
         may_expire: impl Fn(Dot, WallTime) -> bool,
     ) -> bool {
@@ -499,15 +509,15 @@ impl Oracle {
             !may_lapse(write.dot) && !is_taken && !history.is_deleted_duplicate(write.dot)
         };
         let mut values = history.acknowledged.iter().take_while(|write| write.order <= before);
-        values.any(|write| write.strict && write.value.is_some() && is_kept(write))
+        values.any(|write| write.binds(region) && write.value.is_some() && is_kept(write))
     }
 
     /// Returns true if every value that the key ever had was superseded by a strict write among the first `before`
     /// acknowledgements.
-    pub(crate) fn is_gone(&self, key: &Key, before: u64) -> bool {
+    pub(crate) fn is_gone(&self, key: &Key, (before, region): (u64, Option<RegionId>)) -> bool {
         let Some(history) = self.history(key) else { return false };
         let settled = || history.acknowledged.iter().take_while(|write| write.order <= before && write.strict);
-        let is_past = |dot: Dot| settled().any(|write| history.is_past(dot, write.dot));
+        let is_past = |dot: Dot| settled().any(|write| write.binds(region) && history.is_past(dot, write.dot));
         history.minted.keys().all(|dot| history.is_deletion(*dot) || is_past(*dot))
     }
 

@@ -57,7 +57,7 @@ impl Fixture {
 
     fn read(&self, known: &[u64], before: u64) -> Option<Invariant> {
         let set = set(&[9_000], known);
-        let shown = ReadResult { key: &self.key, set: &set, strict: true, before };
+        let shown = ReadResult { key: &self.key, set: &set, strict: true, region: None, before };
         self.oracle.check_read(Time::ZERO, shown, |_| false).map(|violation| violation.invariant)
     }
 }
@@ -228,7 +228,7 @@ fn a_strict_read_sees_the_writes_acknowledged_before_it_began() {
         assert_eq!(two.read(known, before), broken, "{known:?}, {before} before");
     }
     let set = set(&[50], &[]);
-    let shown = ReadResult { key: &two.key, set: &set, strict: false, before: 2 };
+    let shown = ReadResult { key: &two.key, set: &set, strict: false, region: None, before: 2 };
     assert!(two.oracle.check_read(Time::ZERO, shown, |_| false).is_none(), "sloppy reads have no guarantee");
     let shown = ReadResult { strict: true, ..shown };
     let read = |forgotten: fn(Dot) -> bool| two.oracle.check_read(Time::ZERO, shown, forgotten).is_none();
@@ -245,7 +245,7 @@ fn a_strict_read_sees_the_writes_acknowledged_before_it_began() {
     let twice = Fixture::new().named(1, &[], Some(7)).named(2, &[], Some(7)).acknowledged(1);
     for (known, forgotten, expected) in [(&[2][..], true, true), (&[2], false, false), (&[], true, false)] {
         let set = self::set(known, &[]);
-        let shown = ReadResult { key: &twice.key, set: &set, strict: true, before: 1 };
+        let shown = ReadResult { key: &twice.key, set: &set, strict: true, region: None, before: 1 };
         let read = twice.oracle.check_read(Time::ZERO, shown, |_| forgotten);
         assert_eq!(read.is_none(), expected, "acknowledged under one dot, and live under another: {known:?}");
     }

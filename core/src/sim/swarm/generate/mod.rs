@@ -11,6 +11,7 @@ mod permanent_failures;
 mod programs;
 mod quorum_loss;
 mod races;
+mod regions;
 mod scenarios;
 mod storms;
 mod strong;
@@ -98,14 +99,19 @@ impl Schedule {
     /// Schedules for strong keys, CRDTs and targeted races are shorter, and most have fewer nodes.
     #[must_use]
     pub fn swarm(seed: u64, mode: Mode) -> Self {
+        let has_regions = !regions::sizes(seed, mode).is_empty();
         let scale = match mode {
             Mode::Safety | Mode::Liveness => FULL,
             Mode::Reconfiguration => RECONFIGURING,
-            Mode::Strong if scenarios::is_focused(seed) => return Draw::new(seed, mode, STRONG).focused(),
+            Mode::Strong if scenarios::is_focused(seed) && !has_regions => {
+                return Draw::new(seed, mode, STRONG).focused();
+            }
             Mode::Strong => STRONG,
             Mode::Crdt => CRDT,
         };
-        three_owners::schedule(seed, mode).unwrap_or_else(|| Draw::new(seed, mode, scale).schedule())
+        three_owners::schedule(seed, mode)
+            .filter(|_| !has_regions)
+            .unwrap_or_else(|| Draw::new(seed, mode, scale).schedule())
     }
 
     /// Generates a 15-second schedule with every kind of fault.
@@ -150,12 +156,15 @@ impl Draw {
         if mode == Mode::Strong && own.chance(STRONG_ONLY_PER_MILLION) {
             scale.operations = 0;
         }
-        if mode == Mode::Safety && !scale.all_kinds && own.chance(ALONE_PER_MILLION) {
+        let in_regions: u8 = regions::sizes(seed, mode).iter().map(|(_, size)| size).sum();
+        if mode == Mode::Safety && !scale.all_kinds && own.chance(ALONE_PER_MILLION) && in_regions == 0 {
             setting.nodes = 1;
             keys = Keys::in_one_slice(KEYS_ALONE);
             scale.operations = OPERATIONS_ALONE;
         }
-        if mode == Mode::Crdt {
+        if in_regions > 0 {
+            setting.nodes = in_regions;
+        } else if mode == Mode::Crdt {
             setting.nodes = (setting.nodes - 2).max(setting.replication.n.get());
         }
         let nodes = (0..setting.nodes).map(node_name).collect();
@@ -194,6 +203,7 @@ impl Draw {
             self.corrupt_strong_keys();
             self.run_programs(&strong::KEYS);
         }
+        self.use_regions();
         self.steps.sort_by_key(|step| step.at);
         Schedule { setting: self.setting, steps: self.steps }
     }

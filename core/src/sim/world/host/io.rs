@@ -56,7 +56,7 @@ pub(crate) enum HostOutput {
     /// The node routes by this layout from now on. It is durable, so no node may see another layout with the same
     /// version.
     Routed(Arc<Rings>),
-    /// A change of the replication was rejected.
+    /// A change of the replication or the regions was rejected.
     Rejected(Box<ChangeError>),
     /// The node has left the cluster permanently.
     Left,
@@ -64,7 +64,7 @@ pub(crate) enum HostOutput {
     Failed(StorageError),
 }
 
-/// The token of a request to change the replication.
+/// The token of a request to change the replication or the regions.
 const REPLICATION_CHANGE: Token = Token(1);
 
 /// An input for one state machine of a process.
@@ -74,6 +74,7 @@ pub(super) enum ProcessInput {
     ChangeLayout(ChangeSet),
     Shard(u32, shard::Input),
     ListSorted(u32, Token, SortedRequest),
+    AllRegions(u32, Token, shard::Request),
     Strong(strong::Input),
 }
 
@@ -90,6 +91,7 @@ impl ProcessInput {
         match self {
             Self::Shard(_, input) => shard.step(now, input),
             Self::ListSorted(_, token, request) => shard.list_sorted(now, token, request),
+            Self::AllRegions(_, token, request) => shard.request_in_all_regions(now, token, request),
             _ => unreachable!("an input of a shard"),
         }
     }

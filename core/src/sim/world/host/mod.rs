@@ -18,9 +18,10 @@ use crate::causality::Dot;
 use crate::cluster_version::ClusterVersion;
 use crate::config::{ClusterConfig, Config, Trace};
 use crate::hash::Slice;
-use crate::id::{Address, GroupId, NodeId, RaftMemberId, Token};
+use crate::id::{Address, GroupId, NodeId, RaftMemberId, Region, Token};
 use crate::layout::{ChangeSet, Layout, LayoutId};
 use crate::listing::{ListRequest, SortedRequest};
+use crate::membership::Member;
 use crate::message::{Envelope, Message};
 use crate::node::{self, Node};
 use crate::raft::{Entry, Index};
@@ -39,7 +40,7 @@ pub(crate) use self::io::HostOutput;
 use self::io::{ProcessInput, from_node_output, from_shard_output, from_strong_output};
 use super::disk::{SimStore, StepCost};
 use super::evaluator::Evaluator;
-use crate::sim::Setting;
+use crate::sim::{REGION_SEEDS, Setting};
 
 /// The number of shards per process: more than one, to exercise routing between them.
 const SHARDS: u32 = 2;
@@ -101,13 +102,6 @@ impl Release {
     pub(crate) const fn of(older: bool) -> Self {
         if older { Self::Older } else { Self::Newest }
     }
-
-    const fn max_cluster_version(self) -> ClusterVersion {
-        match self {
-            Self::Older => ClusterVersion::FIRST,
-            Self::Newest => ClusterVersion::NEWEST,
-        }
-    }
 }
 
 /// The minimum cluster versions that a release must support.
@@ -149,6 +143,8 @@ pub(crate) struct Host {
     cost: StepCost,
     /// The release that the next process will run.
     pub(crate) installed: Release,
+    /// The highest cluster version that the current release supports.
+    pub(crate) newest_version: ClusterVersion,
     needs: RequiredVersions,
     /// The cluster versions that peers have announced.
     peer_versions: BTreeMap<NodeId, ClusterVersion>,
@@ -202,12 +198,14 @@ impl Host {
             planted: setting.planted,
             ..Config::default()
         };
+        let has_regions = REGION_SEEDS.contains(&setting.seed);
         let stream = |part: &str| Rng::labelled(setting.seed, &format!("{part} of {node}"));
         let drive = Drive::new(stream("disk"), setting.sync_max);
         Self {
             state: ProcessState::Crashed,
             boot: 0,
-            has_slow_reads: super::slow_reads::SLOW_READ_SEEDS.contains(&setting.seed),
+            has_slow_reads: super::slow_reads::SLOW_READ_SEEDS.contains(&setting.seed)
+                || has_regions && setting.seed % 4 == 3,
             since: Time::ZERO,
             paused: false,
             slow_by: Duration::ZERO,
@@ -219,6 +217,7 @@ impl Host {
             forgot_writes: false,
             cost: StepCost::default(),
             installed: Release::Newest,
+            newest_version: if has_regions { ClusterVersion::REGIONS } else { ClusterVersion::NEWEST },
             needs: RequiredVersions { stored: ClusterVersion::FIRST, peers: ClusterVersion::FIRST },
             peer_versions: BTreeMap::new(),
             forgot_votes: false,
@@ -264,6 +263,24 @@ impl Host {
         self.config.speaks
     }
 
+    const fn installed_version(&self) -> ClusterVersion {
+        match self.installed {
+            Release::Older => ClusterVersion::FIRST,
+            Release::Newest => self.newest_version,
+        }
+    }
+
+    /// Makes the next process announce a region.
+    pub(crate) fn set_region(&mut self, region: &Region) {
+        self.config.tags.insert(Member::REGION_TAG.into(), region.as_str().into());
+    }
+
+    /// Returns true unless the host waits for an operator to add its region to a layout.
+    pub(crate) fn has_region_in(&self, layout: &Layout) -> bool {
+        let announced = self.config.tags.get(Member::REGION_TAG).and_then(|name| Region::new(name).ok());
+        layout.is_owner(&self.node) || layout.region_id(&announced.unwrap_or_default()).is_some()
+    }
+
     /// Returns true if the releases on the two hosts are compatible.
     pub(crate) fn talks_to(&self, other: &Self) -> bool {
         self.max_cluster_version() >= other.needs.peers && other.max_cluster_version() >= self.needs.peers
@@ -271,20 +288,20 @@ impl Host {
 
     /// Returns true if the installed release refuses to start on these disks.
     pub(crate) fn refuses_disks(&self) -> bool {
-        self.installed.max_cluster_version() < self.needs.stored
+        self.installed_version() < self.needs.stored
     }
 
     /// Returns true if the installed release would accept the disks but could not decode some control-plane rows.
     pub(crate) fn unreadable_rows(&self) -> bool {
         self.installed == Release::Older
-            && node::version_required_by_rows(self.disks[0].memory()) > self.installed.max_cluster_version()
+            && node::version_required_by_rows(self.disks[0].memory()) > self.installed_version()
     }
 
     /// Starts a process on the disks as they are.
     pub(crate) fn start(&mut self, now: Time, seeds: Vec<Address>) -> Vec<HostOutput> {
         assert!(self.process.is_none(), "one process per host");
         self.boot += 1;
-        self.config.speaks = self.installed.max_cluster_version();
+        self.config.speaks = self.installed_version();
         self.needs.peers = ClusterVersion::FIRST;
         self.peer_versions.clear();
         (self.restored, self.left) = (false, false);
@@ -451,6 +468,11 @@ impl Host {
         self.run(now, ProcessInput::Shard(index, shard::Input::Request { token, request }))
     }
 
+    pub(crate) fn request_in_all_regions(&mut self, now: Time, token: Token, request: Request) -> Vec<HostOutput> {
+        let index = u32::from(crate::hash::Position::of(&request.key).slice().number()) % SHARDS;
+        self.run(now, ProcessInput::AllRegions(index, token, request))
+    }
+
     /// Submits a client's request for a page of keys.
     pub(crate) fn list(&mut self, now: Time, token: Token, request: ListRequest) -> Vec<HostOutput> {
         let index = u32::from(request.slice().number()) % SHARDS;
@@ -574,7 +596,9 @@ impl Host {
                     applied.extend(strong.applied());
                     *cost = cost.or_greater(strong.storage().step_cost());
                 }
-                ProcessInput::Shard(index, _) | ProcessInput::ListSorted(index, ..) => {
+                ProcessInput::Shard(index, _)
+                | ProcessInput::ListSorted(index, ..)
+                | ProcessInput::AllRegions(index, ..) => {
                     let part = index + 1;
                     let place = usize::try_from(index).expect("few shards");
                     let shard = &mut shards[place];

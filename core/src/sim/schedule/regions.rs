@@ -1,0 +1,59 @@
+//! Regions in a schedule.
+
+use alloc::format;
+use alloc::string::String;
+use core::fmt;
+use core::ops::Range;
+
+use serde::{Deserialize, Serialize};
+
+use crate::id::Region;
+use crate::layout::RegionChange;
+
+/// The seeds whose nodes support regions, and whose swarms use them.
+pub const REGION_SEEDS: Range<u64> = 8_000_000_000_000..9_000_000_000_000;
+/// A client whose name starts with this requires a strict quorum in every region.
+pub const ALL_REGIONS_CLIENT: &str = "global";
+
+/// What an operator does about regions.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+#[non_exhaustive]
+pub enum RegionAction {
+    /// Starts a new node in a region.
+    Start(Region),
+    /// Requests a change of the layout's regions.
+    Change(RegionChange),
+}
+
+impl RegionAction {
+    /// Reads the action from its description.
+    pub(super) fn parse(text: &str) -> Option<Self> {
+        let name = |text| Region::new(text).ok();
+        let (verb, names) = text.split_once(" region ")?;
+        Some(Self::Change(match verb {
+            "to start a node in the" => return name(names).map(Self::Start),
+            "to add the" => RegionChange::Add(name(names)?),
+            "to remove the" => RegionChange::Remove(name(names)?),
+            "to move the home to the" => RegionChange::MoveHome(name(names)?),
+            "to rename the" => {
+                let (from, to) = names.split_once(" to ")?;
+                RegionChange::Rename { from: name(from)?, to: name(to)? }
+            }
+            _ => return None,
+        }))
+    }
+}
+
+impl fmt::Display for RegionAction {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let (verb, names): (&str, String) = match self {
+            Self::Start(name) => ("start a node in", format!("{name}")),
+            Self::Change(RegionChange::Add(name)) => ("add", format!("{name}")),
+            Self::Change(RegionChange::Remove(name)) => ("remove", format!("{name}")),
+            Self::Change(RegionChange::MoveHome(name)) => ("move the home to", format!("{name}")),
+            Self::Change(RegionChange::Rename { from, to }) => ("rename", format!("{from} to {to}")),
+        };
+        write!(f, "to {verb} the region {names}")
+    }
+}

@@ -1,0 +1,341 @@
+//! Clusters with several regions. Nodes A to C are the home region, D to F are `us`, and G to I are `asia`.
+
+use std::time::Duration;
+
+use quorate_core::change::{Change, Edit, Expiry};
+use quorate_core::config::Repair;
+use quorate_core::event::EventKind;
+use quorate_core::id::{Key, NodeId, Region};
+use quorate_core::layout::{Layout, RegionChange};
+use quorate_core::sim::{
+    ALL_REGIONS_CLIENT, Action, ClientOperation, CrashEffect, DiskFault, LayoutChange, Mode, REGION_SEEDS,
+    RegionAction, Schedule, Setting, StrongOperation, World,
+};
+use quorate_core::view::OutcomeView;
+use quorate_protocol::node;
+
+use crate::support::{blind_put, key, request_as, run, send, settled, wait};
+
+const SECOND: Duration = Duration::from_secs(1);
+const ROUND_TRIP: Duration = Duration::from_millis(80);
+const NEVER: Duration = Duration::from_secs(1_000_000);
+const MEMBERS: [(&str, &str); 3] = [("default", "ABC"), ("us", "DEF"), ("asia", "GHI")];
+
+fn region(name: &str) -> Region {
+    Region::new(name).expect("a valid region")
+}
+
+fn nodes(names: &str) -> Vec<NodeId> {
+    names.chars().map(|name| node(&name.to_string())).collect()
+}
+
+fn keys() -> impl Iterator<Item = Key> {
+    (0..12).map(|number| key(&format!("key {number}")))
+}
+
+/// Returns a setting without anti-entropy, so that only outboxes and pulls carry data between the regions.
+fn setting() -> Setting {
+    let repair = Repair { exchange_interval: NEVER, ..Repair::default() };
+    Setting { seed: REGION_SEEDS.start, nodes: 3, repair, ..Setting::sandbox().with_optimistic_writes() }
+}
+
+fn collecting() -> Setting {
+    let repair = Repair { collect_interval: SECOND, collect_after: 2 * SECOND, ..setting().repair };
+    Setting { repair, ..setting() }
+}
+
+fn act(world: &mut World, at: &str, action: &RegionAction) {
+    world.apply(&Action::Layout { node: node(at), change: LayoutChange::region(action) });
+}
+
+fn regions(world: &World) -> Vec<String> {
+    world.layout().expect("there is a cluster").regions().iter().map(ToString::to_string).collect()
+}
+
+fn start_nodes(world: &mut World, name: &str, count: usize) {
+    (0..count).for_each(|_| act(world, "A", &RegionAction::Start(region(name))));
+    run(world, 5 * SECOND);
+}
+
+#[track_caller]
+fn add(world: &mut World, name: &str) {
+    act(world, "A", &RegionAction::Change(RegionChange::Add(region(name))));
+    wait(world, "it is added", |world| regions(world).contains(&name.into()) && world.is_settled());
+}
+
+#[track_caller]
+fn cluster(setting: &Setting, count: usize) -> World {
+    let mut world = settled(setting);
+    for (name, members) in &MEMBERS[1..count] {
+        start_nodes(&mut world, name, members.len());
+        add(&mut world, name);
+    }
+    world
+}
+
+fn isolate(world: &mut World, names: &str) {
+    world.apply(&Action::Partition { groups: vec![nodes(names)] });
+}
+
+fn crash(world: &mut World, names: &str, disk: CrashEffect) {
+    nodes(names).into_iter().for_each(|node| world.apply(&Action::Crash { node, disk }));
+}
+
+fn restart(world: &mut World, names: &str) {
+    nodes(names).into_iter().for_each(|node| world.apply(&Action::Restart { node }));
+}
+
+#[track_caller]
+fn write(world: &mut World, at: &str, operation: ClientOperation) {
+    assert_eq!(request_as(world, "alice", &node(at), operation), OutcomeView::Written);
+}
+
+#[track_caller]
+fn write_all(world: &mut World, at: &str, value: &str) {
+    keys().for_each(|key| write(world, at, blind_put(key, value)));
+}
+
+#[track_caller]
+fn read_as(world: &mut World, client: &str, at: &str, key: Key) -> Vec<String> {
+    match request_as(world, client, &node(at), ClientOperation::Get { key }) {
+        OutcomeView::Found(values) => {
+            values.into_iter().collect::<std::collections::BTreeSet<_>>().into_iter().collect()
+        }
+        other => panic!("{other:?}"),
+    }
+}
+
+#[track_caller]
+fn assert_reads(world: &mut World, at: &str, expected: &[&str]) {
+    keys().for_each(|key| assert_eq!(read_as(world, "alice", at, key.clone()), expected, "{key} at {at}"));
+    assert_eq!(world.violations(), []);
+}
+
+/// Returns the number of these nodes that store anything of a key.
+fn replicas(world: &World, key: &Key, names: &str) -> usize {
+    let replicas = world.key_view(key).expect("there is a ring").replicas;
+    replicas.iter().filter(|replica| names.contains(replica.node.as_str()) && !replica.versions.is_empty()).count()
+}
+
+fn drain(world: &mut World) {
+    wait(world, "the outboxes are empty", |world| world.is_settled() && world.are_outboxes_empty());
+}
+
+#[test]
+fn a_write_waits_for_no_other_region_and_crosses_each_link_once() {
+    let mut world = cluster(&setting(), 3);
+    write_all(&mut world, "B", "0");
+    drain(&mut world);
+    world.take_events();
+    for key in keys() {
+        let began = world.now();
+        write(&mut world, "B", blind_put(key.clone(), "1"));
+        assert!(world.now().since(began) < ROUND_TRIP);
+        run(&mut world, ROUND_TRIP);
+        ["E", "I"].into_iter().for_each(|at| assert_eq!(read_as(&mut world, "alice", at, key.clone()), ["1"]));
+    }
+    drain(&mut world);
+    let events = world.take_events();
+    for (_, members) in &MEMBERS[1..] {
+        let crossings = events.iter().filter(|event| {
+            matches!(&event.kind, EventKind::Sent { to, key: Some(_), .. }
+                if members.contains(to.as_str()) && !members.contains(event.node.as_str()))
+        });
+        assert_eq!(crossings.count(), keys().count(), "to {members}");
+    }
+}
+
+#[test]
+fn each_region_serves_during_a_partition_and_they_merge_afterwards() {
+    let mut world = cluster(&collecting(), 2);
+    let (deleted, counter) = (key("deleted"), key("counter"));
+    write(&mut world, "A", blind_put(deleted.clone(), "old"));
+    drain(&mut world);
+    isolate(&mut world, "DEF");
+    write(&mut world, "A", ClientOperation::Delete { key: deleted.clone(), informed: false });
+    for (at, value) in [("A", "eu"), ("D", "us")].repeat(5) {
+        write_all(&mut world, at, value);
+        let change = Change { edit: Edit::Add(1), expiry: Expiry::Keep, replace: false };
+        write(&mut world, at, ClientOperation::Change { key: counter.clone(), change });
+        assert!(world.is_ready(&node(at)));
+        run(&mut world, 3 * SECOND);
+    }
+    assert_eq!(replicas(&world, &deleted, "ABC"), 3, "the tombstone stays while the other region has the value");
+    world.apply(&Action::Heal);
+    drain(&mut world);
+    wait(&mut world, "the tombstone is collected", |world| replicas(world, &deleted, "ABCDEF") == 0);
+    for at in ["B", "E"] {
+        assert_reads(&mut world, at, &["eu", "us"]);
+        assert_eq!(read_as(&mut world, "alice", at, counter.clone()), ["10"]);
+    }
+}
+
+#[test]
+fn outboxes_deliver_despite_crashes_and_a_lost_store() {
+    let mut base = cluster(&setting(), 2);
+    isolate(&mut base, "DEF");
+    crash(&mut base, "C", CrashEffect::Kept);
+    write_all(&mut base, "A", "1");
+    for (lost, down) in [("A", ""), ("B", "D"), ("A", "E"), ("B", "F")] {
+        let mut world = base.clone();
+        crash(&mut world, lost, CrashEffect::Lost);
+        crash(&mut world, &format!("AB{down}"), CrashEffect::Kept);
+        restart(&mut world, "ABC");
+        world.apply(&Action::Heal);
+        wait(&mut world, "the outboxes are empty", World::are_outboxes_empty);
+        keys().for_each(|key| assert!(replicas(&world, &key, "DEF") >= 2, "{key} without {lost} and {down}"));
+    }
+}
+
+/// Each proposal would be accepted in its region, receive the other, and be widened over it.
+#[test]
+fn concurrent_writes_in_two_regions_are_never_proposed() {
+    let mut world = cluster(&setting(), 2);
+    world.take_events();
+    ["A", "D"].into_iter().for_each(|at| send(&mut world, at, &node(at), blind_put(key("cart"), at)));
+    run(&mut world, SECOND);
+    assert!(!world.take_events().iter().any(|event| matches!(event.kind, EventKind::Proposed { .. })));
+    assert_eq!(read_as(&mut world, "alice", "B", key("cart")), ["A", "D"]);
+}
+
+#[test]
+fn tombstones_are_collected_under_steady_writes() {
+    let mut world = cluster(&collecting(), 2);
+    keys().for_each(|key| write(&mut world, "D", ClientOperation::Delete { key, informed: false }));
+    let until = world.now() + 60 * SECOND;
+    for (at, number) in ["A", "E"].into_iter().cycle().zip(0..) {
+        if keys().all(|key| replicas(&world, &key, "ABCDEF") == 0) {
+            break;
+        }
+        assert!(world.now() < until, "tombstones are left");
+        (0..20).for_each(|hot| {
+            send(&mut world, at, &node(at), blind_put(key(&format!("hot {}", (number * 7 + hot) % 200)), at));
+        });
+        run(&mut world, Duration::from_millis(100));
+    }
+    assert_eq!(world.violations(), []);
+}
+
+#[test]
+fn a_request_for_all_regions_meets_every_local_quorum() {
+    let mut world = cluster(&Setting { strict: true, ..setting() }, 2);
+    let global = |world: &mut World, operation| request_as(world, ALL_REGIONS_CLIENT, &node("A"), operation);
+    assert_eq!(global(&mut world, blind_put(key("written"), "1")), OutcomeView::Written);
+    assert!(replicas(&world, &key("written"), "DEF") >= 2);
+    isolate(&mut world, "DEF");
+    write(&mut world, "D", blind_put(key("read"), "2"));
+    for operation in [ClientOperation::Get { key: key("written") }, blind_put(key("written"), "3")] {
+        let outcome = global(&mut world, operation);
+        assert!(matches!(&outcome, OutcomeView::Failed { code, .. } if code == "quorum_not_met"), "{outcome:?}");
+    }
+    assert_eq!(read_as(&mut world, "alice", "A", key("read")), [""; 0]);
+    world.apply(&Action::Heal);
+    wait(&mut world, "all are alive", World::is_settled);
+    assert_eq!(read_as(&mut world, ALL_REGIONS_CLIENT, "A", key("read")), ["2"]);
+}
+
+/// The home region's disks are full, so the writes stay in the outboxes of `us`, which have no rows for a later region.
+#[test]
+fn a_change_of_the_regions_waits_for_the_writes_that_only_one_has() {
+    let set_disks = |world: &mut World, fault| {
+        nodes("ABC").into_iter().for_each(|node| world.apply(&Action::Disk { node, fault }));
+    };
+    let mut base = cluster(&setting(), 2);
+    set_disks(&mut base, DiskFault::OnlyReserve);
+    write_all(&mut base, "D", "1");
+    for (change, readers) in [(RegionChange::Add(region("asia")), "AG"), (RegionChange::Remove(region("us")), "A")] {
+        let mut world = base.clone();
+        start_nodes(&mut world, "asia", 3);
+        act(&mut world, "A", &RegionAction::Change(change));
+        run(&mut world, 20 * SECOND);
+        assert!(regions(&world).len() != 2 && world.view().handover.is_some_and(|change| change.passed < 64));
+        assert_reads(&mut world, "E", &["1"]);
+        set_disks(&mut world, DiskFault::Healthy);
+        wait(&mut world, "it completes", World::is_settled);
+        readers.chars().for_each(|at| assert_reads(&mut world, &at.to_string(), &["1"]));
+    }
+}
+
+#[test]
+fn a_node_of_an_unknown_region_owns_nothing_until_that_is_added() {
+    let mut world = settled(&setting());
+    write_all(&mut world, "A", "1");
+    start_nodes(&mut world, "us", 3);
+    run(&mut world, 10 * SECOND);
+    assert!(!world.is_ready(&node("D")) && keys().all(|key| replicas(&world, &key, "DEF") == 0));
+    assert_reads(&mut world, "D", &["1"]);
+    add(&mut world, "us");
+    assert!(keys().all(|key| replicas(&world, &key, "DEF") == 3));
+    start_nodes(&mut world, "us", 1);
+    assert_eq!(world.layout().and_then(|layout| layout.region_of(&node("G"))), Some(region("us")));
+}
+
+#[test]
+fn an_unreachable_region_is_neither_evicted_nor_removed() {
+    let mut world = cluster(&Setting { nodes: 5, evict_after: Some(10 * SECOND), ..setting() }, 1);
+    start_nodes(&mut world, "us", 4);
+    add(&mut world, "us");
+    let before = world.layout().cloned();
+    isolate(&mut world, "FGHI");
+    act(&mut world, "A", &RegionAction::Change(RegionChange::Remove(region("us"))));
+    run(&mut world, 40 * SECOND);
+    assert_eq!(world.layout(), before.as_ref());
+    world.apply(&Action::Heal);
+    crash(&mut world, "I", CrashEffect::Kept);
+    wait(&mut world, "one dead node is evicted", |world| world.layout().is_some_and(|layout| layout.len() == 8));
+}
+
+#[test]
+fn a_lost_home_region_is_forced_out() {
+    let mut world = cluster(&collecting(), 3);
+    write_all(&mut world, "A", "1");
+    drain(&mut world);
+    crash(&mut world, "ABC", CrashEffect::Lost);
+    world.apply(&Action::Layout { node: node("G"), change: LayoutChange::Force { lost: nodes("ABC") } });
+    run(&mut world, 10 * SECOND);
+    assert_eq!(regions(&world), ["us", "asia"]);
+    assert_eq!(world.layout().map(Layout::home_region), Some(region("asia")));
+    assert_reads(&mut world, "D", &["1"]);
+    keys().for_each(|key| write(&mut world, "D", ClientOperation::Delete { key, informed: false }));
+    wait(&mut world, "collection resumes", |world| keys().all(|key| replicas(world, &key, "DEFGHI") == 0));
+}
+
+#[test]
+fn the_only_node_of_a_region_recovers_from_the_others() {
+    let mut world = settled(&collecting());
+    start_nodes(&mut world, "us", 1);
+    add(&mut world, "us");
+    write_all(&mut world, "A", "1");
+    drain(&mut world);
+    crash(&mut world, "D", CrashEffect::Lost);
+    restart(&mut world, "D");
+    wait(&mut world, "it has recovered", World::is_settled);
+    assert_reads(&mut world, "D", &["1"]);
+}
+
+#[test]
+fn strong_keys_survive_the_loss_of_any_one_of_three_regions() {
+    let mut base = cluster(&Setting { strong: true, ..setting() }, 3);
+    run(&mut base, 30 * SECOND);
+    for (index, (name, members)) in MEMBERS.into_iter().enumerate() {
+        let mut world = base.clone();
+        crash(&mut world, members, CrashEffect::Kept);
+        run(&mut world, 10 * SECOND);
+        let operation = StrongOperation::Put { key: "lock".into(), value: "1".into(), informed: false, ttl_ms: None };
+        let node = nodes(MEMBERS[(index + 1) % 3].1).remove(0);
+        world.apply(&Action::Strong { client: "alice".into(), node, operation, retry: Vec::new() });
+        run(&mut world, 2 * SECOND);
+        let outcome = world.view().operations.last().and_then(|operation| operation.outcome.clone());
+        assert_eq!(outcome, Some(OutcomeView::Written), "without {name}");
+    }
+}
+
+#[test]
+fn swarms_with_regions_hold() {
+    for (offset, mode) in [(0, Mode::Crdt), (1, Mode::Crdt), (3, Mode::Crdt), (89, Mode::Crdt), (0, Mode::Safety)] {
+        let schedule = Schedule::swarm(REGION_SEEDS.start + offset, mode);
+        let saved = serde_json::to_string(&schedule).expect("it is serialisable");
+        assert_eq!(serde_json::from_str::<Schedule>(&saved).expect("it is valid"), schedule);
+        assert_eq!(schedule.run_and_check().violations, [], "{offset}, {mode:?}");
+    }
+}
