@@ -12,6 +12,11 @@ const onPage = pages({ pace: "1/10" });
 
 const pane = (name) => (page) => page.getByRole("button", { name, exact: true }).tap();
 
+const dialog = (key) => async (page) => {
+  await page.keyboard.press(key);
+  await page.locator("dialog[open]").waitFor();
+};
+
 /** Every screen: its name, the window, and what leads to it. */
 const SCREENS = [
   ["the first visit", { ...DESK, defaultPanes: true }, async () => {}],
@@ -19,9 +24,9 @@ const SCREENS = [
   ["the menu of views and layers", DESK, (page) => page.locator(".view-menu summary").click()],
   ["the Cluster menu", { ...DESK, defaultPanes: true }, (page) => page.locator(".cluster-menu summary").click()],
   ["the quorums of a key", DESK, (page) => showView(page, "Quorums")],
-  ["the help", DESK, (page) => page.keyboard.press("?")],
-  ["the palette", DESK, (page) => page.keyboard.press("Control+k")],
-  ["a new run", DESK, (page) => page.keyboard.press("n")],
+  ["the help", DESK, dialog("?")],
+  ["the palette", DESK, dialog("Control+k")],
+  ["a new run", DESK, dialog("n")],
   [
     "a node that crashed",
     DESK,
@@ -66,7 +71,7 @@ const SCREENS = [
       await page.locator(".stages .stage").nth(1).waitFor();
     },
   ],
-  ["the run that is shared", DESK, (page) => page.keyboard.press("s")],
+  ["the run that is shared", DESK, dialog("s")],
   ["who believes what of whom", DESK, (page) => showView(page, "Gossip")],
   ["the versions of a key", DESK, (page) => showView(page, "Vector clocks")],
   ["the hash trees", DESK, (page) => showView(page, "Merkle")],

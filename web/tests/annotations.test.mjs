@@ -44,7 +44,7 @@ test("a linearization point follows a tap, a drag and the keys, and stays in its
     await page.mouse.move(x + width + 8, y + 2 * height, { steps: 3 });
     await states(late);
     await page.mouse.up();
-    assert.equal(await slider.getAttribute("aria-valuenow"), "100");
+    await slider.and(page.locator('[aria-valuenow="100"]')).waitFor();
     await slider.press("Home");
     await states(early);
     for (let presses = 0; presses < 10; presses++) await page.keyboard.press("ArrowRight");

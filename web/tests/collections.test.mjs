@@ -45,7 +45,8 @@ async function openKey(key, keyspace = "strong") {
 
 /** Adds an element with the keyboard. */
 async function add(name, ...texts) {
-  await button(name).press("Enter");
+  // Unlike a click, a key does not wait until a save has unlocked the button.
+  await button(name).and(page.locator(":enabled")).press("Enter");
   await page.locator(".current textarea:focus").waitFor();
   for (const text of texts) {
     await page.keyboard.type(text);
@@ -88,10 +89,12 @@ test("an edit of a hash keeps the other bytes and the TTL", async () => {
   await shows("invalid escape", "#key-check");
   await field("Value 2").fill("\\x81\\n");
   await button("Remove field 3").click();
+  await page.locator(".key-element-rows:focus").waitFor();
   await add("Add field", "plan", "Ada");
   await button("Save").click();
   await shows('Not saved: "plan" occurs more than once');
   await field("Field 5").fill("name");
+  await page.locator("#key-check", { hasText: "more than once" }).waitFor({ state: "detached" });
   await page.keyboard.press("Control+Enter");
   await shows("Saved.", ".key-status");
   assert.equal(await strong("HGETALL", "user"), array("plan", "premium", "lines", "xya\r\nb", "blob", "\x81\n", ...kept, "name", "Ada"));

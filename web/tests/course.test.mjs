@@ -36,7 +36,7 @@ async function finishDemo(page, id) {
 }
 
 async function assertProgress(page, completed, next) {
-  await page.locator("#course-progress", { hasText: `${completed.length} of ` }).waitFor();
+  await page.locator("#course-progress", { hasText: `${completed.length} of ` }).locator(`a[href="${next}"]`).waitFor();
   const addresses = (links) => links.evaluateAll((all) => all.map((link) => link.hash));
   assert.deepEqual(await addresses(page.locator(".lectures a:has(.completed)")), completed);
   assert.deepEqual(await addresses(page.getByRole("link", { name: "Continue · " })), [next, next]);
@@ -73,6 +73,7 @@ test("it shows a running cluster, and leads to demos, lessons, the sandbox and t
     ]) {
       await page.getByRole("link", { name, exact: true }).click();
       await page.locator(goal).waitFor();
+      await page.waitForLoadState();
       assert.equal(await page.locator(".start").isVisible(), false, name);
       if (name === "Install") await assertAccessible(page);
       else await page.goBack();

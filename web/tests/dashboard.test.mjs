@@ -83,12 +83,16 @@ describe("the dashboard", () => {
   test("starts each page at its top", async () => {
     await page.setViewportSize({ width: 390, height: 500 });
     const main = page.locator("main");
+    // The title changes together with the scroll position, which can be after the page has appeared.
+    const titled = (name) => until(`${name} is the title`, async () => (await page.title()).includes(name));
     await go("");
     await page.locator(".node-table").waitFor();
+    await titled("Overview");
     await main.evaluate((element) => element.scrollTo(0, 100));
     assert.ok(await main.evaluate((element) => element.scrollTop));
     await go("nodes/node-2");
     await page.locator(".node-facts").waitFor();
+    await titled("Nodes");
     assert.equal(await main.evaluate((element) => element.scrollTop), 0);
     await page.setViewportSize(DESK.viewport);
   });
@@ -159,6 +163,7 @@ describe("the dashboard", () => {
     await page.setViewportSize(PHONE);
     await go("ring");
     await page.getByRole("button", { name: "Hide the details" }).click();
+    await page.locator(".inspector").waitFor({ state: "detached" });
     await press(page, "Node node-2");
     assert.deepEqual(await page.getByRole("menuitem").allTextContents(), ["Inspect"]);
     await assertAccessible(page);
@@ -251,6 +256,8 @@ describe("the dashboard", () => {
       await other.goto(`${nodes[1].address}/#/`);
       await shows("header .source", "via node-2", other);
       await shows(".health-verdict", "Degraded", other);
+      // Only the stream tells the page where the other nodes are.
+      await connected(other);
       // The browser hides the 404 of such a release from another origin.
       await other.route(/\/api\/v1\/(whoami|cluster\/history)/, (route) => route.abort());
       await nodes[1].kill();
@@ -312,6 +319,8 @@ test("a recording opens in the playground, whose verdict is that of the command 
       await page.keyboard.press("s");
       await page.locator("#open-file").setInputFiles(name);
       await page.locator(".chip", { hasText: "Recording of a real cluster" }).waitFor();
+      // The end is not known before the first frame.
+      await page.locator('.app[data-state="ready"]').waitFor();
       await page.keyboard.press("End");
       await page.locator(".verdict", { hasText: verdict }).waitFor();
     }

@@ -31,6 +31,8 @@ test("quorums that overlap show every write, and others do not", () =>
     assert.ok(missed > 0, "R = W = 1 misses some");
     for (const slider of ["R responses", "W replicas"]) await page.getByLabel(slider).press("ArrowRight");
     await page.getByRole("status").filter({ hasText: "2 + 2 is more than 3" }).waitFor();
+    // The old count stays until the next frame.
+    await page.evaluate(() => new Promise((done) => requestAnimationFrame(done)));
     await rounds(25);
     assert.match(await page.locator("#stale").textContent(), /^0 of /);
   }));

@@ -66,14 +66,17 @@ describe("the space-time diagram", () => {
     await onPage(DESK, async (page) => {
       await missedWrite(page);
       const filter = page.locator(".lanes-filter");
+      const copies = (pressed) => page.getByRole("button", { name: "copy", exact: true, pressed });
       await filter.fill("kind:copy key:cart");
+      await copies(true).waitFor();
       await filter.press("Enter");
       await saidOther(page, "");
       const found = await focused(page);
       assert.match(found, /cart/u);
       await filter.press("Enter");
       await saidOther(page, found);
-      await page.getByRole("button", { name: "copy", exact: true }).click();
+      await copies(true).click();
+      await copies(false).waitFor();
       assert.equal(await filter.inputValue(), "key:cart");
       await filter.fill("key:cart stored");
       await page.getByRole("button", { name: "as text" }).click();

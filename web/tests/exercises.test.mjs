@@ -37,6 +37,7 @@ async function assertUsable(page, state) {
 }
 
 async function loseAWrite(page) {
+  await page.locator(".exercise-page:focus").waitFor();
   await page.getByRole("textbox", { name: "Student ID" }).fill(` ${STUDENT.toUpperCase()}`);
   await page.keyboard.press("Enter");
   await touch(page, "Node A", "Isolate");
@@ -111,7 +112,7 @@ describe("exercises", { concurrency: true }, () => {
     t.after(files.stop);
     await visit(LAPTOP, `${files.address}#exercise=no-such`, async (page) => {
       assert.match(await page.getByRole("alert").textContent(), /no such exercise/);
-      for (const [fragment, part] of [["#demos", ".live-cluster"], ["#lesson=old-news", ".app"], ["#demo=quorums", ".demo"]]) {
+      for (const [fragment, part] of [["#demos", ".live-cluster"], ["#lesson=old-news", ".app.learning"], ["#demo=quorums", ".demo"]]) {
         await load(page, files.address + fragment);
         await page.locator(`${part} .spot`).first().waitFor();
       }

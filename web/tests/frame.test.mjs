@@ -41,11 +41,14 @@ async function writeSamples(page) {
 }
 
 async function assertLargeStage(page, what) {
-  const { width, height, y } = await canvas(page);
+  // In one script, because controls that come or go move the canvas.
+  const [{ width, height, y }, ...controls] = await page.evaluate(() => {
+    const parts = [document.querySelector(".stage canvas"), ...document.querySelectorAll(".stage-head, .sheet-choice")];
+    return parts.map((part) => part.getBoundingClientRect().toJSON());
+  });
   const size = page.viewportSize();
   assert.ok(width * height >= (size.width * size.height) / 2, `${what}: the canvas is ${width} by ${height}`);
-  for (const part of await page.locator(".stage-head, .sheet-choice").all()) {
-    const box = await part.boundingBox();
+  for (const box of controls) {
     assert.ok(box.y + box.height <= y + 0.5, `${what}: the controls are above the canvas`);
   }
 }
@@ -77,7 +80,7 @@ describe("a pane", () => {
         assert.equal(await page.locator(part).isVisible(), state === "hidden", `${name} at first`);
         await toggle(page, name).press("Enter");
         await page.locator(part).waitFor({ state });
-        assert.equal(await toggle(page, name).getAttribute("aria-pressed"), String(state === "visible"));
+        await toggle(page, name).and(page.locator(`[aria-pressed="${state === "visible"}"]`)).waitFor();
       }
       await page.reload();
       await ready(page);
@@ -143,7 +146,10 @@ test("nodes are marked for a fault in every drawing", () =>
     await page.keyboard.press("Space");
     for (const name of DRAWINGS) {
       await showView(page, name);
-      for (const node of "AEA") await press(page, `Node ${node}`, { shift: true });
+      for (const [node, isMarked] of [["A", true], ["E", true], ["A", false]]) {
+        await press(page, `Node ${node}`, { shift: true });
+        await page.locator(`.spot[data-node="${node}"][aria-pressed="${isMarked}"]`).waitFor({ state: "attached" });
+      }
       await page.keyboard.press("z");
       await faulty(page, "E paused");
       await cluster(page, "Resume: E paused");
@@ -202,6 +208,7 @@ test("every menu fits a phone", () =>
     assert.equal(menus.length, 3);
     for (const menu of menus) {
       await menu.locator("summary").tap();
+      await menu.locator(".menu-items").waitFor();
       const { x, y, width, height } = await menu.locator(".menu-items").boundingBox();
       assert.ok(x >= 0 && y >= 0 && x + width <= PHONE.viewport.width && y + height <= PHONE.viewport.height, await menu.textContent());
       await page.touchscreen.tap(200, 20);
