@@ -69,6 +69,7 @@ describe("grading", () => {
       assert.match(lines[4], /^"4";"Müller; Z";"Zoë";/);
 
       await press(page, "2 passed");
+      await page.getByRole("button", { name: "2 passed", pressed: true }).waitFor();
       assert.deepEqual(await results(page), ["passed", "passed"]);
       await page.getByText("checked against the column “ID”").waitFor();
     }));

@@ -106,10 +106,11 @@ describe("presenting", () => {
       }
       await shows(page, 4);
       assert.match(page.url(), /#demo=quorums&slide=4$/);
-      const fourth = [await sentence(page), await page.locator("canvas").evaluate((canvas) => canvas.width)];
+      const [fourth, width] = [await sentence(page), await page.locator("canvas[width]").getAttribute("width")];
       await page.reload();
       await shows(page, 4);
-      assert.deepEqual([await sentence(page), await page.locator("canvas").evaluate((canvas) => canvas.width)], fourth);
+      assert.equal(await sentence(page), fourth);
+      await page.locator(`canvas[width="${width}"]`).waitFor();
       for (const key of ["PageUp", "PageUp", "PageUp", "PageUp"]) await page.keyboard.press(key);
       await shows(page, 1);
       assert.equal(await sentence(page), first);

@@ -377,6 +377,7 @@ test("invalid JSON is located, and stored as text only on request", async () => 
   await store("eventual", "config", '{"b":12345678901234567890123,"a":[]}');
   await openKey("eventual", "config");
   await button("Format").click();
+  await until("it is formatted", async () => (await editor().inputValue()).includes("\n"));
   assert.equal(await editor().inputValue(), '{\n  "b": 12345678901234567890123,\n  "a": []\n}');
   await editor().fill('{\n  "a": 1,}');
   await shows("line 2, column 10", "#key-check");

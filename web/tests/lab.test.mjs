@@ -87,7 +87,11 @@ test("N, R and W change on the running cluster, and the replicas follow", () =>
   onPage(DESK, async (page) => {
     async function reconfigure(...numbers) {
       await page.locator(".cluster-menu summary").click();
-      for (const [index, number] of numbers.entries()) await page.locator(".replication-form select").nth(index).selectOption(number);
+      for (const [index, number] of numbers.entries()) {
+        const select = page.locator(".replication-form select").nth(index);
+        await select.selectOption(number);
+        await select.locator("option[selected]", { hasText: number }).waitFor({ state: "attached" });
+      }
       await page.getByRole("button", { name: "Apply to the running cluster" }).click();
     }
     await type(page, "put cart milk");
@@ -125,6 +129,7 @@ test("how clients ask is changed while they work, from one moment to the next", 
     await page.locator(".console .history li").nth(2).waitFor();
     await page.locator(".asking [role=status]", { hasText: "sees the newest write" }).waitFor();
     await page.getByLabel("read quorum R").selectOption("1 response");
+    await page.locator(".quorums", { hasText: "read R 1" }).waitFor({ state: "attached" });
     await page.getByLabel("write quorum W").selectOption("3 responses");
     await page.locator(".quorums", { hasText: "read R 1write W 3" }).waitFor({ state: "attached" });
     await page.getByLabel("write quorum W").selectOption("1 response");

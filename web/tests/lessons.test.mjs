@@ -198,14 +198,18 @@ describe("a learner", () => {
 
       await page.keyboard.press("s");
       await page.getByRole("button", { name: "My solution" }).click();
+      await page.getByRole("button", { name: "My solution", pressed: true }).waitFor();
       const solution = await page.locator("#share-address").inputValue();
       await page.getByLabel("as a frame for slides").check();
+      await page.getByLabel("HTML of the frame").waitFor();
       assert.match(await page.locator("#share-address").inputValue(), /^<iframe src="http.*\?embed=1#lesson=old-news&solution=/);
       await page.keyboard.press("Escape");
       await closed(page);
 
       await page.getByRole("button", { name: "Next lesson" }).click();
       await lesson(page).locator("h2", { hasText: "tolerate two failures" }).waitFor();
+      // Until then, the sliders have the numbers of the lesson before, and are about to be reset.
+      await page.getByRole("button", { name: "Try this", disabled: true }).waitFor();
       await page.getByLabel("replicas N").fill("5");
       await page.getByRole("slider", { name: "read R" }).fill("3");
       await page.getByLabel("write W").fill("3");

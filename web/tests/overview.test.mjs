@@ -33,6 +33,7 @@ async function shows(selector, ...patterns) {
 }
 
 const banner = (...patterns) => shows(".health-banner", ...patterns);
+const titled = (pattern) => until(`the title matches ${pattern}`, async () => pattern.test(await page.title()));
 const recovered = () => banner(/3 of 3 nodes are up\. All keys are available\./, /^(?!.*(Warning|Outage))/);
 
 /** Runs a command of the banner in a shell, as it is printed. */
@@ -139,7 +140,7 @@ after(async () => {
 
 test("a healthy cluster has a verdict, a full table, and charts of the time before the page was opened", async () => {
   await recovered();
-  assert.match(await page.title(), /Healthy/);
+  await titled(/Healthy/);
   await shows('[data-metric="Requests"] figcaption', /peak [0-9.]*[1-9]/);
   await shows('[data-node="node-2"]', /node-2 alive 127\.0\.0\.1:\d+ \S+ \d\.\d\.\d \d+ s 33 % 20 [\d.]+ .?B \/ [\d.]+ .B (leader|follower)/);
   const slider = page.getByRole("slider", { name: /^Requests/ });
@@ -192,12 +193,13 @@ test("the minority of a partition does not claim that the others are down", asyn
 test("with one node dead, keys are under-replicated, and the alert's commands work", async () => {
   await third.kill();
   await banner(/All keys are available; 100 % of eventual keys have 2 of 3 replicas/, /node-3 has been dead for/, /quorum is at risk/);
-  assert.match(await page.title(), /Degraded/);
+  await titled(/Degraded/);
   await shows(".key-findings", /Under-replicated eventual keys 100 % 21 keys/, /2 of 3 voters up/);
   await shows(".history-charts", /no data from node-3 \(down or unreachable\)/);
   assert.equal((await run("strong status")).code, 0);
   assert.match((await run("quorate remove")).output, /--yes/, "it shows the plan, and asks first");
   await page.getByRole("button", { name: /^Copy: quorate remove/ }).press("Enter");
+  await until("it is copied", () => page.evaluate(() => navigator.clipboard.readText()));
   assert.equal(await page.evaluate(() => navigator.clipboard.readText()), `quorate remove node-3 --endpoint 127.0.0.1:${first.port}`);
   await assertAccessible();
   await page.getByRole("link", { name: "Preview what moves" }).click();
@@ -212,7 +214,7 @@ test("with one node dead, keys are under-replicated, and the alert's commands wo
 test("with a majority dead, both kinds of keys are unavailable, and the survivor is alive", async () => {
   await second.kill();
   await banner(/All eventual and strong keys are unavailable/, /no Raft leader/, /1 of 3 voters reachable, 2 needed/);
-  assert.match(await page.title(), /Unavailable/);
+  await titled(/Unavailable/);
   assert.equal(await text(cell("node-1", "State")), "alive, no quorum");
   assert.match((await run("quorate members")).output, /node-2.*unreachable/);
   assert.match((await run("layout force")).output, /--yes/, "it shows the risk, and asks first");
@@ -225,6 +227,7 @@ test("a layout change is previewed, and then applied", async () => {
   await page.getByLabel("Weight of node-2").fill("0");
   await shows(".layout-editor", /must be a whole number from 1 to 100/);
   await page.getByLabel("Weight of node-2").fill("2");
+  await page.getByRole("button", { name: "Preview", exact: true, disabled: false }).waitFor();
   assert.equal(await button("Apply").count(), 0);
   await button("Preview").press("Enter");
   await shows(".layout-plan", /nothing has moved yet/);
@@ -313,6 +316,7 @@ test("with 100 nodes, problems come first, and the table can be filtered and sor
   await go("");
   await shows(".node-table tbody th", /^node-77 node-1 node-2 node-3 node-4 /);
   await button("Node").press("Enter");
+  await page.locator('.node-table th[aria-sort="ascending"]', { hasText: "Node" }).waitFor();
   await button("Node").press("Enter");
   await shows(".node-table tbody th", /^node-100 node-99 /);
   await page.getByLabel("Filter nodes").fill("dead");

@@ -81,12 +81,13 @@ describe("comes up", () => {
     test(name, () =>
       onPage(options, async (page) => {
         assert.equal(await page.locator(".node").count(), 5);
-        const canvas = page.locator(".stage canvas");
-        const painted = await canvas.evaluate((canvas) => {
-          const { data } = canvas.getContext("2d").getImageData(0, 0, canvas.width, canvas.height);
-          return data.some((value) => value !== 0);
+        await page.waitForFunction(() => {
+          const canvas = document.querySelector(".stage canvas");
+          // The browser warns if one canvas is read repeatedly.
+          const copy = new OffscreenCanvas(canvas.width, canvas.height).getContext("2d");
+          copy.drawImage(canvas, 0, 0);
+          return copy.getImageData(0, 0, canvas.width, canvas.height).data.some((value) => value !== 0);
         });
-        assert.ok(painted, "the ring is drawn");
         const shifts = await page.evaluate(() => window.shifts);
         assert.deepEqual(shifts, [], "nothing jumps");
       }));
@@ -130,11 +131,13 @@ describe("the console", () => {
 
   test("writes a value that ends, shows the time it has left, and says why a read found nothing", () =>
     onPage(DESK, async (page) => {
+      // At this speed, the ten seconds leave a busy machine more than a minute.
+      await speedUp(page, "1/10");
       await command(page, "put cart milk ttl=10");
-      await realTime(page);
       await answered(page, "put cart milk", "ok");
       await page.locator(".key-chip", { hasText: "s left" }).click();
       await page.locator(".replicas .term", { hasText: "s left" }).first().waitFor();
+      await realTime(page);
       await page.locator(".replicas .version.ended", { hasText: "milk" }).first().waitFor();
       await command(page, "get cart");
       await answered(page, "get cart", "expired");
@@ -229,6 +232,10 @@ describe("faults", () => {
   test("a link is picked on the ring and cut in one direction", () =>
     onPage(DESK, async (page) => {
       await page.keyboard.press("Space");
+      // A message that has stopped on the middle of the link would take the click.
+      await page.locator(".view-menu summary").click();
+      await page.locator(".view-menu").getByLabel("Gossip, Raft and repair").click();
+      await page.locator(".view-menu summary").click();
       await touch(page, "Link A–D", "Cut A→D");
       await faulty(page, "A → D cut");
       await page.locator(".inspector .facts", { hasText: "cut for" }).waitFor();
@@ -289,6 +296,7 @@ describe("what the page tells a person to do", () => {
       await told("A link has two ends: pick a node, then mark another with Shift-click or Space");
       await press(page, "Node A");
       await press(page, "Node D", { shift: true });
+      await hasClass(page, "D", "marked");
       await page.keyboard.press("x");
       await faulty(page, "A ↔ D cut");
       await page.keyboard.press("h");
@@ -298,6 +306,7 @@ describe("what the page tells a person to do", () => {
       await page.keyboard.press("O");
       await told("use Copy disk first");
       await touch(page, "Node B", "Copy disk");
+      await page.locator(".scrubber .marks .change").waitFor({ state: "attached" });
       await page.evaluate(() => document.activeElement.blur());
       await page.keyboard.press("O");
       await faulty(page, "B crashed");
@@ -312,6 +321,7 @@ describe("what the page tells a person to do", () => {
       await page.keyboard.press("Home");
       await faulty(page);
       await command(page, "crash E");
+      await faulty(page, "E crashed");
       await page.evaluate(() => document.activeElement.blur());
       await page.keyboard.press("b");
       await page.locator(".stages .stage + .stage").waitFor();
@@ -351,6 +361,8 @@ describe("time", () => {
       await page.getByRole("button", { name: "Play", exact: true }).waitFor();
       const paused = await exactTime(page);
       await goOnUntilItMoves(page, "ArrowRight", paused);
+      // A step may still be on its way. The simulator confirms a speed only after it.
+      await speedUp(page, "1/10");
       const stepped = await exactTime(page);
       await page.evaluate(() => new Promise((done) => requestAnimationFrame(() => requestAnimationFrame(done))));
       assert.equal(await exactTime(page), stepped);

@@ -124,8 +124,8 @@ test("each role is told how to enable writing, and only an admin can write by de
 test("signing out asks before it discards unsaved edits", async () => {
   await shows(".key-status", "Saved.");
   await page.locator("#key-value").fill('"private"');
-  page.once("dialog", (dialog) => dialog.dismiss());
-  await page.getByRole("button", { name: "Sign out" }).click();
+  const dismissed = page.waitForEvent("dialog").then((dialog) => dialog.dismiss());
+  await Promise.all([dismissed, page.getByRole("button", { name: "Sign out" }).click()]);
   assert.equal(await page.locator("#key-value").inputValue(), '"private"');
   page.once("dialog", (dialog) => dialog.accept());
   await switchTo("reader");
@@ -153,7 +153,7 @@ test("a revoked token ends the session, and says so", async () => {
   await writeTokens([TOKENS.writer, TOKENS.admin]);
   await shows("#token-error", "revoked");
   assert.ok(!(await storage()).includes("-token-"));
-  assert.match(await page.title(), /Sign in/);
+  await until("the title says so", async () => /Sign in/.test(await page.title()));
 });
 
 test("the session fails over to another node, and no URL ever holds a token", async () => {

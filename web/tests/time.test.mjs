@@ -77,7 +77,7 @@ test("the default speed skips to the consequences of a crash, and Undo takes it 
       new MutationObserver(record).observe(narration, { subtree: true, childList: true, characterData: true });
     });
     await touch(page, "Node C", "Crash");
-    await page.locator(".narration", { hasText: "dead" }).waitFor();
+    await page.waitForFunction(() => [...window.sentences].some((sentence) => sentence.includes("dead")));
     const story = await page.evaluate(() => [...window.sentences].join(" "));
     assert.match(story, /C crashed\..* later \w suspects C.* s later \w declares C dead/);
     await page.getByRole("button", { name: "Undo" }).click();
@@ -263,8 +263,8 @@ describe("a shared run", () => {
       DESK,
       async (page) => {
         await page.locator(".remark", { hasText: "same hash" }).waitFor();
-        assert.equal(await moment(page), there);
         await faulty(page, "B crashed");
+        assert.equal(await moment(page), there);
         await page.locator(".scrubber .bookmark").waitFor({ state: "attached" });
         await page.locator(".inspector", { hasText: "Node D" }).waitFor();
         await page.locator('.stage[data-view="Gossip"]').waitFor();
@@ -400,6 +400,7 @@ describe("a phone", () => {
   test("goes back in time by thumb", () =>
     onPage(PHONE, async (page) => {
       await page.getByRole("button", { name: "Pause", exact: true }).first().tap();
+      await page.getByRole("button", { name: "Play", exact: true }).waitFor();
       const before = await moment(page);
       await more(page).tap();
       await page.getByRole("button", { name: "Step back" }).tap();

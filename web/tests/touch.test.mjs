@@ -25,11 +25,21 @@ const button = (page, name) => page.getByRole("button", { name, exact: true });
 const shows = (page, step) => page.locator(`.demo[data-state="still"][data-step="${step}"]`).waitFor();
 const crashed = (page, count) => page.waitForFunction((count) => document.querySelectorAll(".node.crashed").length === count, count);
 
+/** Acts, and waits until the narration has matched. A busy machine could miss a sentence by polling. */
+async function narrates(page, pattern, act) {
+  await page.evaluate(() => {
+    window.sentences = new Set();
+    const record = () => window.sentences.add(document.querySelector(".narration")?.textContent ?? "");
+    new MutationObserver(record).observe(document.body, { subtree: true, childList: true, characterData: true });
+  });
+  await act();
+  await page.waitForFunction((source) => [...window.sentences].some((sentence) => new RegExp(source).test(sentence)), pattern.source);
+}
+
 test("a demo forks at an action, returns by Undo, Back and Next, and hands its fork to the sandbox", () =>
   visit(PROJECTOR, "#demo=raft-elections&slide=4", async (page) => {
     const scripted = await page.locator(".demo-sentence").textContent();
-    await touch(page, "Node A", "Crash");
-    await page.locator(".narration", { hasText: /crash/ }).waitFor();
+    await narrates(page, /crash/, () => touch(page, "Node A", "Crash"));
     await touch(page, "Node B", "Crash");
     await crashed(page, 2);
     await button(page, "Undo").click();
@@ -89,8 +99,7 @@ test("a client's menu takes typed text, and rejects an empty key", () =>
     await press(page, "Client alice");
     await page.getByRole("textbox", { name: "Value" }).click();
     // These letters are also shortcuts of a demo.
-    await page.keyboard.type("fruit <b>\n");
-    await page.locator(".narration", { hasText: "fruit <b>" }).waitFor();
+    await narrates(page, /fruit\s<b>/, () => page.keyboard.type("fruit <b>\n"));
     await touch(page, "Client alice", "Inspect");
     await page.locator(".inspector .title", { hasText: "put cart" }).waitFor();
   }));

@@ -137,8 +137,11 @@ describe("merkle", () => {
     onPage(DESK, async (page) => {
       await page.keyboard.press("4");
       await about(page, "Slice");
-      await page.locator(".sheet-choice select").first().selectOption("C");
-      await page.locator(".sheet-choice select").nth(1).selectOption("D");
+      for (const [side, name] of ["C", "D"].entries()) {
+        const select = page.locator(".sheet-choice select").nth(side);
+        await select.selectOption(name);
+        await select.locator(`option[selected][value="${name}"]`).waitFor({ state: "attached" });
+      }
       await page.locator(".sheet-choice select").last().selectOption("7");
       await about(page, "Slice 7: C and D agree");
       await cursor(page).focus();
