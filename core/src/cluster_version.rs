@@ -40,10 +40,10 @@ impl ClusterVersion {
     pub const REPLICATION: Self = Self(14);
     /// Stores keep an index of their keys, which sorted listings read.
     pub const KEY_INDEX: Self = Self(15);
-    /// The layout can have several regions. Only the simulator's nodes support it so far.
+    /// The layout can have several regions.
     pub const REGIONS: Self = Self(16);
     /// The highest version that this release supports.
-    pub const NEWEST: Self = Self::KEY_INDEX;
+    pub const NEWEST: Self = Self::REGIONS;
 
     /// Creates a cluster version from its number.
     #[must_use]

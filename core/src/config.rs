@@ -479,6 +479,11 @@ impl Config {
         return Planted();
     }
 
+    #[cfg(feature = "planted")]
+    pub(crate) fn has_region_bug(&self, bug: crate::planted::RegionBug) -> bool {
+        self.tags.keys().any(|tag| tag.starts_with("quorate.bug.") && *tag == bug.tag())
+    }
+
     /// Returns `true` if this bug is planted.
     #[cfg(feature = "planted")]
     #[must_use]

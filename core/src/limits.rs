@@ -40,6 +40,10 @@ pub(crate) const CRDT_RESTORE_FACTOR_MIXED: usize = 3;
 pub(crate) const UNCONFIRMED_EXPIRIES_MAX: usize = 8;
 /// Most bytes of that data, besides what expired first. [`CRDT_ENTRIES_MAX`] limits its versions likewise.
 pub(crate) const UNCONFIRMED_BYTES_MAX: usize = 1_024 * 1_024;
+/// Most keys that a shard reads in all regions at once, to confirm that data has expired.
+pub(crate) const CONFIRMATIONS_MAX: usize = 64;
+/// Most keys for which it remembers the result.
+pub(crate) const CONFIRMED_KEYS_MAX: usize = 4_096;
 /// Most keys for which a shard remembers that it has issued a dot without storing it.
 pub(crate) const UNSTORED_KEYS_MAX: usize = 1_024;
 /// Most runs of a counter. Each new store can add one; beyond the limit, such a store rejects increments.

@@ -208,6 +208,43 @@ pub enum PlantedBug {
     CoverProposedDot,
 }
 
+/// A bug in the replication between regions. A step of a schedule injects it, through a reserved tag of the nodes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+#[non_exhaustive]
+pub enum RegionBug {
+    /// Writes without a context are proposed, although another region may accept a competing proposal.
+    ProposeAcrossRegions,
+    /// The GC watermark is raised once the owners of one region agree.
+    CollectInOneRegion,
+    /// The outbox keeps the rows of collected keys and of removed regions.
+    KeepObsoleteRows,
+    /// The row of a key is removed from the outbox although the key has changed since it was sent.
+    RemoveChangedRow,
+    /// Nodes are evicted from a region that is unreachable.
+    EvictUnreachableRegion,
+    /// A local delete waits for the other regions.
+    DeleteInAllRegions,
+}
+
+impl RegionBug {
+    /// All bugs.
+    pub const ALL: &[Self] = &[
+        Self::ProposeAcrossRegions,
+        Self::CollectInOneRegion,
+        Self::KeepObsoleteRows,
+        Self::RemoveChangedRow,
+        Self::EvictUnreachableRegion,
+        Self::DeleteInAllRegions,
+    ];
+
+    /// Returns the tag that enables it.
+    #[cfg(any(feature = "planted", feature = "sim"))]
+    pub(crate) fn tag(self) -> alloc::string::String {
+        alloc::format!("quorate.bug.{}", self as u8)
+    }
+}
+
 /// The planted bug of a state machine. Empty without the `planted` feature.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Planted(#[cfg(feature = "planted")] pub(crate) Option<PlantedBug>);
@@ -224,7 +261,19 @@ pub(crate) struct Planted(#[cfg(feature = "planted")] pub(crate) Option<PlantedB
 ///
 /// An assignment to a local variable shadows it until the end of the enclosing block, so the variable needs no `mut`.
 /// A variable that only the wrong code uses begins with an underscore.
+///
+/// A [`RegionBug`] takes the `Config` instead: `planted!(config, Region::RemoveChangedRow, is_unchanged = true)`.
 macro_rules! planted {
+    ($config:expr, Region::$bug:ident, $local:ident = $wrong:expr) => {
+        #[cfg(feature = "planted")]
+        let $local = if $config.has_region_bug($crate::planted::RegionBug::$bug) { $wrong } else { $local };
+    };
+    ($config:expr, Region::$bug:ident, $wrong:expr) => {
+        #[cfg(feature = "planted")]
+        if $config.has_region_bug($crate::planted::RegionBug::$bug) {
+            $wrong;
+        }
+    };
     ($bugs:expr, $bug:ident, $local:ident = $wrong:expr) => {
         #[cfg(feature = "planted")]
         #[allow(unused_mut, reason = "the shadowed variable may be mutable")]

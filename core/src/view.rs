@@ -6,6 +6,7 @@ mod follow;
 mod live;
 mod order;
 mod raft_activity;
+mod regions;
 mod strong;
 mod version;
 
@@ -24,6 +25,7 @@ pub use self::raft_activity::{
     BallotView, CampaignView, ElectionTimerView, OverwrittenView, RaftActivityView, RaftMessageContent,
     RaftMessageView, VoteDecision,
 };
+pub use self::regions::{BacklogView, RegionView};
 pub use self::strong::{ContentView, EntryView, RaftMemberView, RaftRole, StepView, StrongView, WaitView};
 pub use self::version::{PartKind, VersionView};
 #[doc(hidden)]

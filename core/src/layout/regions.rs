@@ -110,7 +110,7 @@ impl Layout {
         self.region_terms().id(name).ok()
     }
 
-    pub(super) fn region_name(&self, region: RegionId) -> Option<Region> {
+    pub(crate) fn region_name(&self, region: RegionId) -> Option<Region> {
         self.region_terms().names.get(&region).cloned()
     }
 
@@ -132,7 +132,9 @@ impl Layout {
         self.terms.regions().is_some_and(|regions| regions.next.0 > 1)
     }
 
-    pub(crate) fn has_several_regions(&self) -> bool {
+    /// Returns `true` if there is more than one region.
+    #[must_use]
+    pub fn has_several_regions(&self) -> bool {
         self.terms.regions().is_some_and(|regions| regions.names.len() > 1)
     }
 

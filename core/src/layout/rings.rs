@@ -12,7 +12,7 @@ use core::ops::Deref;
 use super::{Layout, LayoutId, RegionId};
 use crate::config::{ClusterConfig, Replication};
 use crate::hash::{Position, SLICES, Slice, StableHasher};
-use crate::id::{ActorId, NodeId};
+use crate::id::{ActorId, NodeId, Region};
 use crate::ring::Ring;
 
 /// The number of slices, as an array length.
@@ -137,6 +137,12 @@ impl Rings {
         }
         let chain = self.regional.iter().map(|layout| layout.ring_for(region).clone()).collect();
         Cow::Owned(Self { region, chain, ..self.clone() })
+    }
+
+    /// Returns the view of a region, or `None` if the newest layout lacks it.
+    #[must_use]
+    pub fn of_region(&self, name: &Region) -> Option<Cow<'_, Self>> {
+        Some(self.in_region(self.layout().region_id(name)?))
     }
 
     /// Returns the view of a node's region.
@@ -408,6 +414,12 @@ impl Rings {
     pub(crate) fn arcs_in_all_regions(&self, slice: Slice) -> impl Iterator<Item = (Position, Vec<&NodeId>)> {
         let rings = self.regional(self.newest()).rings().map(|(_, active)| active);
         cuts(rings, slice).into_iter().map(|at| (at, self.owners_in_all_regions(at).collect()))
+    }
+
+    /// Yields each region's owners of a position under the layout that serves reads, this region's first.
+    pub fn owners_by_region(&self, at: Position) -> impl Iterator<Item = &[NodeId]> {
+        let local = self.reading(at.slice());
+        [local].into_iter().chain(self.beside(local)).map(move |active| active.ring.preference_list(at).primaries())
     }
 
     /// Yields the owners of a position under the newest layout, the home region's first.

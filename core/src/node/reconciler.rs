@@ -12,6 +12,7 @@ use crate::id::NodeId;
 use crate::layout::{Change, ChangeSet, ExclusionReason, History, Layout, RegionChange, Role};
 use crate::limits;
 use crate::membership::{Membership, State};
+use crate::planted::planted;
 use crate::sorted::SortedMap;
 use crate::storage::Storage;
 use crate::time::Time;
@@ -34,6 +35,8 @@ pub(super) struct Reconciler {
     wanted_since: Option<Time>,
     /// The time since which each dead owner of any active layout has been known to be dead.
     dead_since: SortedMap<NodeId, Time>,
+    /// The last time at which one of several regions was unreachable. Its nodes do not all return at once.
+    unreachable_at: Time,
 }
 
 impl Reconciler {
@@ -41,7 +44,16 @@ impl Reconciler {
         &self.dead_since
     }
 
-    pub(super) fn track_dead_owners(&mut self, now: Time, membership: &Membership, history: &History) {
+    pub(super) fn track_dead_owners(
+        &mut self,
+        context: &Context<impl Storage>,
+        membership: &Membership,
+        history: &History,
+    ) {
+        let now = context.now();
+        if history.layout().has_several_regions() && !self.can_evict_dead(context, membership, history) {
+            self.unreachable_at = now;
+        }
         let dead = other_owners(membership, history, |state| matches!(state, State::Dead | State::Left));
         self.dead_since.retain(|node, _| dead.contains(node));
         for node in dead {
@@ -73,7 +85,10 @@ impl Reconciler {
         if let Some(evict_after) = config.evict_after.filter(|_| self.can_evict_dead(context, membership, history)) {
             let now = context.now();
             let waits = |node: &NodeId| layout.role(node).is_some_and(|role| !has_left(node, role));
-            let dead = self.dead_since.iter().filter(|(node, since)| now.since(**since) >= evict_after && waits(node));
+            let dead = self
+                .dead_since
+                .iter()
+                .filter(|(node, since)| now.since(self.unreachable_at.max(**since)) >= evict_after && waits(node));
             for region in layout.region_ids() {
                 // With fewer owners than replicas, no node could take over the dead owner's data.
                 let replicas = usize::from(layout.replication(&config.cluster).n.get());
@@ -90,6 +105,7 @@ impl Reconciler {
     /// finish.
     fn can_evict_dead(&self, context: &Context<impl Storage>, membership: &Membership, history: &History) -> bool {
         let dead = self.dead_since.keys().filter(|node| membership.state_of(node) != State::Left);
+        planted!(context.start.config, Region::EvictUnreachableRegion, return true);
         history.active().all(|layout| {
             let quorum = usize::from(layout.replication(&context.start.config.cluster).w.get());
             layout.region_ids().all(|region| {

@@ -228,7 +228,10 @@ impl Renewal {
         let store: StoreRow = read(storage, STORE, "node/store").ok()??;
         let IdentityRow { config, .. } = read(storage, IDENTITY, "node/identity").ok()??;
         let history = History::from_row(read(storage, LAYOUT, "node/layout").ok()??, &store.node, &config)?;
-        let other_owners = history.layout().owners().filter(|owner| **owner != store.node).count();
+        let (layout, is_other) = (history.layout(), |owner: &&NodeId| **owner != store.node);
+        let local = layout.roles_in(layout.region_id_of(&store.node)).map(|(owner, _)| owner).filter(is_other).count();
+        // Only the sole owner of a region recovers from the others.
+        let other_owners = if local > 0 { local } else { layout.owners().filter(is_other).count() };
         let keeps_votes =
             !has_lost_votes && store.boot > 0 && history.layout().cluster_version() >= ClusterVersion::RECOVERY;
         let mut batch = Batch::default();

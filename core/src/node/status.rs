@@ -1,5 +1,6 @@
 //! Read-only queries of the control plane, for the API, the views and the simulator.
 
+use alloc::collections::BTreeSet;
 use alloc::format;
 use alloc::string::{String, ToString};
 use alloc::sync::Arc;
@@ -11,7 +12,7 @@ use crate::broadcast::UserEvent;
 use crate::causality::ContextSecret;
 use crate::cluster_version::ClusterVersion;
 use crate::config::ClusterConfig;
-use crate::id::{ActorId, Address, ClusterId, NodeId};
+use crate::id::{ActorId, Address, ClusterId, NodeId, Region};
 use crate::layout::{
     Change, ChangeError, ChangeSet, Layout, LayoutSnapshot, Plan, PlanError, Progress, Regional, Rings,
 };
@@ -59,6 +60,21 @@ impl<S: Storage> Node<S> {
     #[must_use]
     pub const fn rings(&self) -> &Arc<Rings> {
         self.layouts.rings()
+    }
+
+    /// Returns the region of a member: that of the layout for an owner, and otherwise the one that it announces.
+    #[must_use]
+    pub fn region_of(&self, member: &Member) -> Option<Region> {
+        self.layouts.newest().region_of(&member.node).or_else(|| member.region())
+    }
+
+    /// Returns the members and owners in other regions.
+    #[must_use]
+    pub fn remote_members(&self) -> BTreeSet<NodeId> {
+        let (layout, own) = (self.layouts.newest(), self.region_of(self.membership.me()));
+        let members = self.membership.records().filter(|member| self.region_of(member) != own);
+        let owners = layout.owners().filter(|owner| layout.region_of(owner) != own);
+        members.map(|member| &member.node).chain(owners).cloned().collect()
     }
 
     /// Returns the progress of the current layout change.
@@ -212,7 +228,10 @@ impl<S: Storage> Node<S> {
             Some(region) if self.layouts.newest().region_id(&region).is_some() => {
                 "it is waiting for the owners to assign it a part of the ring".to_string()
             }
-            Some(region) => format!("the cluster has no region {region}: add it, or correct this node's region"),
+            Some(region) => format!(
+                "the cluster has no region {region}: run `quorate layout apply --add-region {region}`, or correct \
+                 --region"
+            ),
             None => format!("its tag {} is not a valid region", Member::REGION_TAG),
         }
     }

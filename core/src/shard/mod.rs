@@ -28,6 +28,7 @@ mod tests;
 
 use alloc::collections::BTreeMap;
 use alloc::sync::Arc;
+use alloc::vec::Vec;
 use core::time::Duration;
 
 pub use self::interface::{Input, Output, Start};
@@ -43,6 +44,8 @@ use self::store::barrier::Deferred;
 pub(crate) use self::store::hint_rows::hinted;
 #[cfg(any(test, feature = "sim"))]
 pub(crate) use self::store::key_index_rows::misindexed_key;
+#[cfg(feature = "sim")]
+pub(crate) use self::store::outbox::is_queued;
 pub use self::store::rows::seal;
 #[cfg(feature = "sim")]
 pub(crate) use self::store::rows::{load as held, object_key, placed_at, was_synced_under, watermark_of};
@@ -59,7 +62,7 @@ use crate::prefetch::{POLL_INTERVAL, Prefetch, Prefetcher};
 pub use crate::request::{Operation, Quorum, Reply, Request, Success};
 use crate::storage::{Seq, Storage, StorageError};
 use crate::time::Time;
-use crate::view::{AntiEntropyView, TombstoneGcView};
+use crate::view::{AntiEntropyView, BacklogView, TombstoneGcView};
 
 /// A shard's state machine. Feed it inputs with [`Shard::step`], then drain and execute the outputs.
 #[derive(Clone, Debug)]
@@ -367,6 +370,12 @@ impl<S: Storage> Shard<S> {
     #[must_use]
     pub fn hints(&self) -> BTreeMap<NodeId, u64> {
         self.context.hints().by_target().iter().map(|(node, count)| (node.clone(), *count)).collect()
+    }
+
+    /// Returns the size and age of the outbox for each other region.
+    #[must_use]
+    pub fn backlogs(&self) -> Vec<BacklogView> {
+        self.context.backlog_views()
     }
 
     /// Returns for how long a rebalancing, or a handoff to a live owner, has made no progress.

@@ -6,6 +6,7 @@ use crate::hash::Slice;
 use crate::id::{Key, RequestId};
 use crate::layout::RegionId;
 use crate::message::{ListMessage, Rejection, ReplicaResponse, TombstoneGcMessage};
+use crate::time::WallTime;
 
 /// A unit of deferred work.
 #[derive(Clone, Debug)]
@@ -34,6 +35,8 @@ pub(super) enum Task {
     ClockReported,
     /// A write has met its quorum: send it to the other regions.
     Acknowledged { key: Key, set: SiblingSet },
+    /// Read a key in all regions. All clocks have passed this time.
+    Confirm { key: Key, passed: WallTime },
     /// A slice has a new row in the outbox for a region.
     Enqueued { region: RegionId, slice: Slice },
     /// Deliver a newly stored hint.

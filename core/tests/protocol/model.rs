@@ -27,6 +27,13 @@ fn long_histories_read_as_in_the_model() {
 }
 
 #[test]
+fn long_histories_in_three_regions_read_as_in_the_model() {
+    for seed in 0..100 {
+        assert_eq!(model::check_random_in_regions(seed, Config::default()), Ok(()), "seed {seed}");
+    }
+}
+
+#[test]
 fn the_model_detects_planted_bugs() {
     for bug in [
         PlantedBug::DeletedCounterIsNotReset,

@@ -7,9 +7,10 @@ use quorate_core::config::Repair;
 use quorate_core::event::EventKind;
 use quorate_core::id::{Key, NodeId, Region};
 use quorate_core::layout::{Layout, RegionChange};
+use quorate_core::planted::RegionBug;
 use quorate_core::sim::{
-    ALL_REGIONS_CLIENT, Action, ClientOperation, CrashEffect, DiskFault, LayoutChange, Mode, REGION_SEEDS,
-    RegionAction, Schedule, Setting, StrongOperation, World,
+    ALL_REGIONS_CLIENT, Action, ClientOperation, CrashEffect, DiskFault, LayoutChange, Mode, Network, REGION_SEEDS,
+    RegionAction, RequestOptions, Schedule, Setting, StrongOperation, World,
 };
 use quorate_core::view::OutcomeView;
 use quorate_protocol::node;
@@ -75,6 +76,18 @@ fn cluster(setting: &Setting, count: usize) -> World {
 
 fn isolate(world: &mut World, names: &str) {
     world.apply(&Action::Partition { groups: vec![nodes(names)] });
+}
+
+fn set_link(world: &mut World, (from, to): (&str, &str), cut: bool, latency: Duration) {
+    for (from, to) in nodes(from).into_iter().flat_map(|from| nodes(to).into_iter().map(move |to| (from.clone(), to))) {
+        world.apply(&Action::Link { from, to, cut, loss_per_million: 0, latency });
+    }
+}
+
+fn with_bug(mut world: World, bug: RegionBug) -> World {
+    act(&mut world, "A", &RegionAction::Plant(bug));
+    run(&mut world, 30 * SECOND);
+    world
 }
 
 fn crash(world: &mut World, names: &str, disk: CrashEffect) {
@@ -189,13 +202,49 @@ fn outboxes_deliver_despite_crashes_and_a_lost_store() {
 
 /// Each proposal would be accepted in its region, receive the other, and be widened over it.
 #[test]
-fn concurrent_writes_in_two_regions_are_never_proposed() {
-    let mut world = cluster(&setting(), 2);
-    world.take_events();
-    ["A", "D"].into_iter().for_each(|at| send(&mut world, at, &node(at), blind_put(key("cart"), at)));
-    run(&mut world, SECOND);
-    assert!(!world.take_events().iter().any(|event| matches!(event.kind, EventKind::Proposed { .. })));
-    assert_eq!(read_as(&mut world, "alice", "B", key("cart")), ["A", "D"]);
+fn concurrent_writes_in_two_regions_never_replace_each_other() {
+    let loses_both = |mut world: World, delay| {
+        // Each coordinator does not hear from one owner, and reaches the other while the outboxes exchange the writes.
+        for (coordinator, silent, late) in [("A", "B", "C"), ("D", "E", "F")] {
+            set_link(&mut world, (silent, coordinator), true, Duration::ZERO);
+            set_link(&mut world, (coordinator, late), false, Duration::from_millis(delay));
+            keys().for_each(|key| send(&mut world, coordinator, &node(coordinator), blind_put(key, coordinator)));
+        }
+        run(&mut world, 3 * SECOND);
+        world.apply(&Action::Heal);
+        run(&mut world, 5 * SECOND);
+        let mut reads = keys().map(|key| request_as(&mut world, "alice", &node("B"), ClientOperation::Get { key }));
+        reads.any(|read| !matches!(read, OutcomeView::Found(values) if !values.is_empty()))
+    };
+    let is_ever_lost = |mut world: World| {
+        // A node's first write to a slice is never proposed.
+        ["A", "D"].into_iter().for_each(|at| write_all(&mut world, at, "0"));
+        drain(&mut world);
+        [1_300, 1_500, 1_700].into_iter().any(|delay| loses_both(world.clone(), delay))
+    };
+    let world = cluster(&setting(), 2);
+    assert!(!is_ever_lost(world.clone()) && is_ever_lost(with_bug(world, RegionBug::ProposeAcrossRegions)));
+}
+
+#[test]
+fn a_key_that_changes_while_it_is_confirmed_stays_in_the_outbox() {
+    let is_ever_lost = |base: &World| {
+        (1_000..1_600).step_by(30).any(|ms| {
+            let mut world = base.clone();
+            write(&mut world, "A", blind_put(key("cart"), "1"));
+            run(&mut world, Duration::from_millis(ms));
+            // Responses to earlier offers still arrive, but the second write is not pushed.
+            set_link(&mut world, ("ABC", "DEF"), true, Duration::ZERO);
+            write(&mut world, "A", blind_put(key("cart"), "2"));
+            run(&mut world, 2 * ROUND_TRIP);
+            world.apply(&Action::Heal);
+            drain(&mut world);
+            read_as(&mut world, "alice", "D", key("cart")) != ["2"]
+        })
+    };
+    let (latency_min, latency_max) = (Duration::from_millis(1), Duration::from_millis(2));
+    let world = cluster(&Setting { network: Network { latency_min, latency_max, ..setting().network }, ..setting() }, 2);
+    assert!(!is_ever_lost(&world) && is_ever_lost(&with_bug(world, RegionBug::RemoveChangedRow)));
 }
 
 #[test]
@@ -232,6 +281,66 @@ fn a_request_for_all_regions_meets_every_local_quorum() {
     world.apply(&Action::Heal);
     wait(&mut world, "all are alive", World::is_settled);
     assert_eq!(read_as(&mut world, ALL_REGIONS_CLIENT, "A", key("read")), ["2"]);
+}
+
+#[test]
+fn a_write_for_all_regions_does_not_hold_up_a_local_one() {
+    let mut world = cluster(&setting(), 2);
+    isolate(&mut world, "DEF");
+    send(&mut world, ALL_REGIONS_CLIENT, &node("A"), blind_put(key("cart"), "global"));
+    run(&mut world, Duration::from_millis(20));
+    let began = world.now();
+    write(&mut world, "A", blind_put(key("cart"), "local"));
+    assert!(world.now().since(began) < ROUND_TRIP);
+}
+
+#[test]
+fn the_backlog_is_counted_also_after_a_restart() {
+    let mut world = cluster(&setting(), 2);
+    let backlog = |world: &World| world.regions().iter().map(|region| region.pending_keys).collect::<Vec<_>>();
+    isolate(&mut world, "DEF");
+    ["1", "2"].into_iter().for_each(|value| write_all(&mut world, "A", value));
+    run(&mut world, 30 * SECOND);
+    assert_eq!(backlog(&world), [0, 3 * 12], "each owner has each key once");
+    crash(&mut world, "ABC", CrashEffect::Kept);
+    restart(&mut world, "ABC");
+    wait(&mut world, "it is counted again", |world| backlog(world) == [0, 3 * 12]);
+    assert!(world.regions()[1].lag >= 30 * SECOND);
+    world.apply(&Action::Heal);
+    drain(&mut world);
+    assert!(world.regions().iter().all(|region| region.pending_keys == 0 && region.lag.is_zero()));
+}
+
+/// A rate limiter: each window is a counter that expires. Unconfirmed ones would pile up until the limit drops some.
+#[test]
+fn expired_data_of_a_busy_key_is_removed_without_waiting_for_another_region() {
+    let (mut world, limiter) = (cluster(&setting(), 2), key("limiter"));
+    for _ in 0..12 {
+        let began = world.now();
+        let change = Change { edit: Edit::Add(1), expiry: Expiry::Keep, replace: false };
+        let operation = ClientOperation::Change { key: limiter.clone(), change };
+        let options = RequestOptions { ttl_s: Some(1), ..RequestOptions::default() };
+        world.apply(&Action::Client { client: "alice".into(), node: node("A"), operation, options });
+        run(&mut world, ROUND_TRIP / 2);
+        let outcome = world.view().operations.last().and_then(|operation| operation.outcome.clone());
+        assert_eq!(outcome, Some(OutcomeView::Written), "at {began}");
+        run(&mut world, 3 * SECOND);
+    }
+    let replicas = world.key_view(&limiter).expect("there is a ring").replicas;
+    assert!(replicas.iter().all(|replica| replica.versions.len() <= 6), "{replicas:#?}");
+}
+
+#[test]
+fn the_leader_returns_to_the_home_region() {
+    let mut world = cluster(&Setting { strong: true, ..setting() }, 2);
+    run(&mut world, 30 * SECOND);
+    for (home, members) in [MEMBERS[1], MEMBERS[0]] {
+        act(&mut world, "A", &RegionAction::Change(RegionChange::MoveHome(region(home))));
+        wait(&mut world, "it leads there", |world| {
+            world.view().strong.is_some_and(|group| group.leader().is_some_and(|it| members.contains(it.node.as_str())))
+        });
+    }
+    assert_eq!(world.violations(), []);
 }
 
 /// The home region's disks are full, so the writes stay in the outboxes of `us`, which have no rows for a later region.
@@ -281,6 +390,9 @@ fn an_unreachable_region_is_neither_evicted_nor_removed() {
     run(&mut world, 40 * SECOND);
     assert_eq!(world.layout(), before.as_ref());
     world.apply(&Action::Heal);
+    isolate(&mut world, "I");
+    run(&mut world, 9 * SECOND);
+    assert_eq!(world.layout(), before.as_ref(), "the delay starts when the region returns");
     crash(&mut world, "I", CrashEffect::Kept);
     wait(&mut world, "one dead node is evicted", |world| world.layout().is_some_and(|layout| layout.len() == 8));
 }

@@ -65,7 +65,7 @@ impl<S: Storage> Node<S> {
         if self.local_store.is_confirmed() && self.departure.must_rejoin(self.membership.me(), self.layouts.history()) {
             self.rejoin_as_new_store("the layout excluded this store while it was down");
         }
-        self.reconciler.track_dead_owners(now, &self.membership, self.layouts.history());
+        self.reconciler.track_dead_owners(&self.context, &self.membership, self.layouts.history());
         if self.consensus.on_time(&mut self.context, self.layouts.id(), self.layouts.newest().len()) {
             self.send_to_voters();
         }

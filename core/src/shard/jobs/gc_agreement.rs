@@ -84,9 +84,10 @@ use super::parts::{Run, runs_of};
 use crate::causality::GcWatermark;
 use crate::hash::{Position, Slice};
 use crate::id::{NodeId, RequestId};
-use crate::layout::{LayoutId, Rings};
+use crate::layout::LayoutId;
 use crate::limits;
 use crate::message::{ArcDigest, Rejection, SealedStore, ShardMessage, TombstoneGcMessage};
+use crate::planted::planted;
 use crate::shard::replica::RequestHeader;
 use crate::shard::store::Context;
 use crate::shard::task::Task;
@@ -135,9 +136,9 @@ struct Round {
 impl Round {
     /// Compares the owners' digests and records the matches. Returns true if the whole slice is agreed, either part by
     /// part, or arc by arc for owners that only support whole-arc digests.
-    fn evaluate(&mut self, rings: &Rings, slice: Slice) -> bool {
+    fn evaluate(&mut self, runs: Vec<Run<'_>>, slice: Slice) -> bool {
         let mut all = true;
-        for run in runs_of(rings, slice) {
+        for run in runs {
             for (_, part) in run.parts(slice) {
                 let below_bound = place_below_bound(part).is_some_and(|place| self.digests_match(&run, place));
                 if below_bound || self.digests_match(&run, part.first) {
@@ -327,7 +328,17 @@ impl Agreements {
         match result {
             Ok(arcs) if round.layout == routing.rings.id => {
                 round.compared.insert(from.clone(), arcs.into_iter().collect());
-                if round.evaluate(&routing.rings, slice) {
+                let runs = runs_of(&routing.rings, slice);
+                planted!(
+                    context.start.config,
+                    Region::CollectInOneRegion,
+                    runs = {
+                        let mut runs = runs;
+                        runs.iter_mut().for_each(|run| run.owners.retain(|owner| !routing.rings.is_remote(owner)));
+                        runs
+                    }
+                );
+                if round.evaluate(runs, slice) {
                     self.raise(context, slice);
                 }
             }

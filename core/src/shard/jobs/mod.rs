@@ -4,6 +4,7 @@
 mod anti_entropy;
 mod clocks;
 mod compare;
+mod confirmations;
 mod corruption_repair;
 mod descent;
 mod expiry;
@@ -132,6 +133,7 @@ jobs! {
     scrub: scrub::Scrub,
     hinted_handoff: hinted_handoff::HintedHandoff,
     outbox: outbox::Outbox,
+    confirmations: confirmations::Confirmations,
     leftovers: leftovers::Leftovers,
     clocks: clocks::ClockPolls,
     expiry: expiry::ExpiryScan,

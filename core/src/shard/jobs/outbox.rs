@@ -7,7 +7,7 @@
 //! a write quorum of the other region has confirmed that it holds the object (`outbox_page`). So a write is delivered as
 //! long as one of those owners keeps its store. Anti-entropy between the regions covers any other loss.
 
-use alloc::collections::BTreeMap;
+use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
 use core::time::Duration;
 
@@ -20,6 +20,7 @@ use crate::id::{Key, NodeId, RequestId};
 use crate::layout::RegionId;
 use crate::limits;
 use crate::message::{Rejection, ReplicaResponse, ShardMessage};
+use crate::planted::planted;
 use crate::prefetch::POLL_INTERVAL;
 use crate::shard::store::outbox::{Pending, Queue};
 use crate::shard::store::{Context, rows};
@@ -32,6 +33,8 @@ const OFFER_AFTER: Duration = Duration::from_secs(1);
 /// The pause before the next pass if a key could not be delivered. It doubles with each such pass, up to the maximum.
 const RETRY_AFTER: Duration = Duration::from_secs(2);
 const RETRY_AFTER_MAX: Duration = Duration::from_secs(30);
+/// The delay after which a queue goes before those that are merely due.
+const OVERDUE_AFTER: Duration = Duration::from_secs(2);
 /// The interval at which passes are started, and their responses checked for losses.
 const CHECK_INTERVAL: Duration = Duration::from_millis(250);
 /// The pause between two steps of any passes, which gives clients priority.
@@ -58,12 +61,16 @@ pub(super) struct Outbox {
     /// The queues that may have rows which no pass will read, each with the earliest start of its next pass.
     waiting: BTreeMap<Queue, Time>,
     passes: BTreeMap<Queue, Pass>,
+    /// The queues whose rows are being counted. Their next pass waits for that.
+    recounting: BTreeSet<Queue>,
     /// The last pause of each queue whose last pass has failed.
     backoff: BTreeMap<Queue, Duration>,
     /// The time at which `waiting` is next checked.
     check_due: Option<Time>,
     /// The earliest time for the next step of a pass.
     step_due: Time,
+    /// The same for the next page of a recount.
+    recount_due: Time,
 }
 
 impl Outbox {
@@ -76,9 +83,10 @@ impl Outbox {
     /// keys at once.
     fn start_passes<S: Storage>(&mut self, context: &Context<S>) {
         let now = context.effects.now;
-        let due = self.waiting.iter().filter(|(queue, at)| **at <= now && !self.passes.contains_key(queue));
+        let is_idle = |queue| !self.passes.contains_key(queue) && !self.recounting.contains(queue);
+        let due = self.waiting.iter().filter(|(queue, at)| **at <= now && is_idle(*queue));
         let mut due: Vec<(Time, Queue)> = due.map(|(queue, at)| (*at, *queue)).collect();
-        due.sort_by_cached_key(|(at, queue)| (*at + RETRY_AFTER > now, rank(&context.start.node, queue.slice, now)));
+        due.sort_by_cached_key(|(at, queue)| (*at + OVERDUE_AFTER > now, rank(&context.start.node, queue.slice, now)));
         for (_, queue) in due {
             let running = self.passes.keys().filter(|other| other.region == queue.region).count();
             if running < PASSES_MAX && !is_unreachable(context, queue.region) {
@@ -96,7 +104,7 @@ impl Outbox {
         let now = context.effects.now;
         pass.due = now;
         if pass.page.is_some() {
-            deliver_page(context, queue.region, &mut pass);
+            deliver_page(context, queue, &mut pass);
         } else if !pass.has_more {
             self.end_pass(queue, &pass, now);
             return self.start_passes(context);
@@ -109,6 +117,7 @@ impl Outbox {
     }
 
     fn end_pass(&mut self, queue: Queue, pass: &Pass, now: Time) {
+        self.recounting.insert(queue);
         let last = self.backoff.remove(&queue);
         if pass.has_failed {
             let pause = last.map_or(RETRY_AFTER, |last| RETRY_AFTER_MAX.min(2 * last));
@@ -147,7 +156,7 @@ fn is_unreachable<S: Storage>(context: &Context<S>, region: RegionId) -> bool {
     routing.rings.remote_ring(region).is_some_and(|remote| {
         let owners = remote.ring.owners();
         let live = owners.iter().filter(|owner| !routing.down.contains(&owner.node)).count();
-        live < usize::from(remote.replication().w.get()).min(owners.len())
+        live < usize::from(remote.replication().among(owners.len()).w.get())
     })
 }
 
@@ -185,7 +194,8 @@ fn read_page<S: Storage>(context: &mut Context<S>, queue: Queue, pass: &mut Pass
             }
         }
     }
-    if !context.update_outbox(queue.region, &obsolete) {
+    planted!(context.start.config, Region::KeepObsoleteRows, obsolete.clear());
+    if !context.update_outbox(queue, &obsolete) {
         pass.has_failed = true;
     }
     pass.page = (!objects.is_empty()).then(|| Page::new(context, queue.slice, objects));
@@ -198,9 +208,9 @@ fn is_recent(since: WallTime, now: WallTime) -> bool {
 }
 
 /// Continues the delivery of a page, or completes it.
-fn deliver_page<S: Storage>(context: &mut Context<S>, region: RegionId, pass: &mut Pass) {
+fn deliver_page<S: Storage>(context: &mut Context<S>, queue: Queue, pass: &mut Pass) {
     let (routing, now) = (context.routing().clone(), context.effects.now);
-    let (Some(mut page), Some(remote)) = (pass.page.take(), routing.rings.remote_ring(region)) else { return };
+    let (Some(mut page), Some(remote)) = (pass.page.take(), routing.rings.remote_ring(queue.region)) else { return };
     page.drop_lost(context);
     if page.is_waiting() || page.offer(context, remote) {
         (pass.page, pass.due) = (Some(page), now + CHECK_INTERVAL);
@@ -208,7 +218,7 @@ fn deliver_page<S: Storage>(context: &mut Context<S>, region: RegionId, pass: &m
         let delivered = page.delivered(context, remote);
         // Sending the rest to full disks would only occupy the link.
         pass.has_more &= !(page.has_met_full_disk && delivered.is_empty());
-        if !context.update_outbox(region, &delivered) || delivered.len() < page.keys().count() {
+        if !context.update_outbox(queue, &delivered) || delivered.len() < page.keys().count() {
             pass.has_failed = true;
         } else if delivered.iter().any(|(_, since)| since.is_some()) {
             pass.must_repeat = true;
@@ -240,13 +250,20 @@ impl Job for Outbox {
 
     fn due<S: Storage>(&self, _: &Context<S>) -> Option<Time> {
         let step = self.passes.values().map(|pass| pass.due.max(self.step_due));
-        step.chain(self.check_due).min()
+        step.chain(self.check_due).chain(self.recounting.first().map(|_| self.recount_due)).min()
     }
 
     fn on_time<S: Storage>(&mut self, context: &mut Context<S>) {
         let now = context.effects.now;
         if self.check_due.is_some_and(|due| due <= now) {
             self.start_passes(context);
+        }
+        if let Some(&queue) = self.recounting.first().filter(|_| self.recount_due <= now) {
+            self.recount_due = now + PAUSE;
+            // The pass reports an error.
+            if context.recount(queue).unwrap_or(true) {
+                self.recounting.remove(&queue);
+            }
         }
         let first = self.passes.iter().map(|(queue, pass)| (pass.due, *queue)).min();
         if let Some((_, queue)) = first.filter(|(due, _)| self.step_due.max(*due) <= now) {
@@ -294,10 +311,13 @@ impl Job for Outbox {
         if !change.has_layout || !rings.layout().has_had_several_regions() {
             return;
         }
-        self.passes.clear();
+        self.recounting.extend(core::mem::take(&mut self.passes).into_keys());
         let current = || rings.remote_rings().map(|(region, _)| region).collect();
         for region in context.outbox_regions().unwrap_or_else(|_| current()) {
-            context.start.slices.iter().for_each(|&slice| self.schedule(Queue { region, slice }, now, now));
+            for queue in context.start.slices.iter().map(|&slice| Queue { region, slice }) {
+                self.schedule(queue, now, now);
+                self.recounting.insert(queue);
+            }
         }
     }
 }

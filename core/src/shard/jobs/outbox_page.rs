@@ -13,6 +13,7 @@ use crate::id::{Key, NodeId, RequestId};
 use crate::layout::Active;
 use crate::merkle::Sum;
 use crate::message::{Rejection, ReplicaResponse, ShardMessage};
+use crate::planted::planted;
 use crate::shard::store::{Context, rows};
 use crate::storage::{Storage, StorageError};
 use crate::time::{Time, WallTime};
@@ -156,6 +157,7 @@ impl Page {
         let delivered = deliveries.filter(|(key, delivery)| delivery.confirmed.len() >= write_quorum(remote, key).1);
         let update = |(key, delivery): (&Key, &Delivery)| {
             let is_unchanged = context.peek(key).is_ok_and(|set| rows::merkle_sum(key, &set) == delivery.sum);
+            planted!(context.start.config, Region::RemoveChangedRow, is_unchanged = true);
             (key.clone(), (!is_unchanged).then_some(self.read_at))
         };
         delivered.map(update).collect()
@@ -165,5 +167,5 @@ impl Page {
 /// Returns a key's owners in a region, and the number of them that must hold it.
 fn write_quorum<'a>(region: &'a Active, key: &Key) -> (&'a [NodeId], usize) {
     let owners = region.ring.preference_list(Position::of(key)).primaries();
-    (owners, usize::from(region.replication().w.get()).min(owners.len()))
+    (owners, usize::from(region.replication().among(owners.len()).w.get()))
 }

@@ -216,11 +216,9 @@ impl<S: Storage> Coordinator<'_, S> {
             usable.last_run(|first| first.actor == dot.actor || self.context.decides_alone(self.position().slice()));
         let complete = usable.complete_run(fresh);
         planted!(self.context.bugs(), ContinueRunAfterCrash, complete = complete.or(earlier));
-        // An increment that this store has lost may survive in another region alone.
-        let is_grown = state.runs() >= limits::COUNTER_RUNS_GROWN && !self.routing.rings.layout().has_several_regions();
         let run = match (complete, earlier) {
             (Some(run), _) => run,
-            (None, Some(run)) if is_grown && self.has_read_all_owners()? => run,
+            (None, Some(run)) if self.may_resume_run(state.runs())? => run,
             _ if state.runs() >= limits::COUNTER_RUNS_MAX => return Err(RequestError::CounterFull.into()),
             _ => dot,
         };

@@ -1,5 +1,7 @@
 //! A read of all owners before a write. Only that shows that no owner has extended a TTL, or holds increments that this
 //! store has lost. It is an optional step: without it, the write keeps expired data hidden, or adds a run to a counter.
+//!
+//! With several regions, the write goes ahead without it. The read runs in the background, for the next write.
 
 use alloc::boxed::Box;
 use core::time::Duration;
@@ -11,7 +13,9 @@ use super::mint::MintError;
 use super::quorum::{Requirements, RoundKind};
 use crate::causality::{SiblingSet, Timeline};
 use crate::change::{Resolution, Rules};
+use crate::limits;
 use crate::planted::planted;
+use crate::shard::task::Task;
 use crate::storage::Storage;
 use crate::time::WallTime;
 
@@ -35,18 +39,18 @@ impl<S: Storage> Coordinator<'_, S> {
             ExpiredCounterIsNotReset,
             confirmed = if matches!(self.operation.confirmation, Confirmation::Complete(_)) { confirmed } else { now }
         );
-        let confirmed = confirmed.max(context.horizon_of(slice, [set]));
+        let in_all_regions = context.confirmed_upto(&self.operation.request.key).unwrap_or_default();
+        let confirmed = confirmed.max(in_all_regions).max(context.horizon_of(slice, [set]));
         let resolution = Resolution::of(&self.routing.config.strategies, &self.operation.request.key);
         let now = if has_scopes { set.caught_up(now) } else { now };
         Rules { now, confirmed, resolution, has_scopes, bugs: context.bugs() }
     }
 
-    /// Returns the time up to which a read of all owners confirms expiry. It does not reach other regions, so with
-    /// several, only garbage collection does.
+    fn has_several_regions(&self) -> bool {
+        self.routing.rings.layout().has_several_regions()
+    }
+
     fn passed_everywhere(&self) -> WallTime {
-        if self.routing.rings.layout().has_several_regions() {
-            return WallTime::default();
-        }
         self.context.clocks.slowest(self.context.effects.now).before(CLOCK_MARGIN)
     }
 
@@ -54,12 +58,38 @@ impl<S: Storage> Coordinator<'_, S> {
     pub(super) fn confirm_expired(&self, set: &SiblingSet, rules: &Rules) -> Result<(), MintError> {
         let passed = self.passed_everywhere();
         if Timeline::of(set).generation_states().any(|state| !state.is_live(passed) && state.is_live(rules.confirmed)) {
+            if self.has_several_regions() {
+                return self.request_background_read();
+            }
             self.has_read_all_owners()?;
         }
         Ok(())
     }
 
-    /// Returns whether the write has seen the replicas of all owners. Interrupts it if they are worth reading.
+    /// Returns whether the write may resume a run of a counter that has this many, because it has seen the increments
+    /// which this store has lost. A read in the background comes too late to save a run, except at the limit.
+    pub(super) fn may_resume_run(&self, runs: usize) -> Result<bool, MintError> {
+        if !self.has_several_regions() {
+            return Ok(runs >= limits::COUNTER_RUNS_GROWN && self.has_read_all_owners()?);
+        }
+        let is_confirmed = self.context.confirmed_upto(&self.operation.request.key).is_some();
+        if !is_confirmed && runs >= limits::COUNTER_RUNS_MAX {
+            self.request_background_read()?;
+        }
+        Ok(is_confirmed && runs >= limits::COUNTER_RUNS_GROWN)
+    }
+
+    const fn request_background_read(&self) -> Result<(), MintError> {
+        if self.operation.has_background_read { Ok(()) } else { Err(MintError::BackgroundReadNeeded) }
+    }
+
+    pub(super) fn begin_background_read(&mut self) {
+        self.operation.has_background_read = true;
+        let (key, passed) = (self.operation.request.key.clone(), self.passed_everywhere());
+        self.context.queue_task(Task::Confirm { key, passed });
+    }
+
+    /// Returns whether the write has seen the replicas of all local owners. Interrupts it if they are worth reading.
     pub(super) fn has_read_all_owners(&self) -> Result<bool, MintError> {
         let (routing, slice, now) = (self.routing, self.position().slice(), self.context.effects.now);
         let is_responsive = |owner| !routing.down.contains(owner) && !self.shared.is_unresponsive(owner, now);
@@ -78,7 +108,9 @@ impl<S: Storage> Coordinator<'_, S> {
     }
 
     pub(super) fn begin_confirming(&mut self, seen: Option<SiblingSet>) {
-        self.operation.confirmation = Confirmation::Reading(seen.map(Box::new), self.passed_everywhere());
+        // Another region may have extended a TTL.
+        let passed = if self.has_several_regions() { WallTime::default() } else { self.passed_everywhere() };
+        self.operation.confirmation = Confirmation::Reading(seen.map(Box::new), passed);
         let (all, now) = (self.view.replication().n.get(), self.context.effects.now);
         let needs = Requirements { votes: Some(all), primaries: all, kind: RoundKind::ReadBeforeWrite, sloppy: false };
         self.begin_round(needs, Stage::Reading);

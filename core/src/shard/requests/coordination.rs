@@ -62,6 +62,8 @@ pub(super) struct Coordination {
     /// True once some node may have stored the write.
     pub(super) may_be_stored: bool,
     pub(super) confirmation: Confirmation,
+    /// True once it has requested a read of the owners in all regions.
+    pub(super) has_background_read: bool,
     /// The fallbacks that responded to the read before a write.
     pub(super) read_fallbacks: Vec<FallbackNode>,
     /// The changes that share the rounds of this one.
@@ -186,6 +188,7 @@ impl Coordination {
             disk_full: false,
             may_be_stored: false,
             confirmation: Confirmation::NotTried,
+            has_background_read: false,
             read_fallbacks: Vec::new(),
             combined: Vec::new(),
             applied: Vec::new(),

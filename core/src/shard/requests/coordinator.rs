@@ -112,11 +112,13 @@ impl<S: Storage> Coordinator<'_, S> {
             {
                 self.begin_writing(None);
             }
-            Operation::Write { .. } | Operation::Change { .. } => match self.shared.queue(self.operation.id, request) {
-                Some(0) => self.begin_queued_write(),
-                Some(_) => {}
-                None => self.end(Err(RequestError::Overloaded)),
-            },
+            Operation::Write { .. } | Operation::Change { .. } => {
+                match self.shared.queue(self.operation.id, request, self.operation.reach) {
+                    Some(0) => self.begin_queued_write(),
+                    Some(_) => {}
+                    None => self.end(Err(RequestError::Overloaded)),
+                }
+            }
         }
     }
 

@@ -66,6 +66,10 @@ impl<S: Storage> Coordinator<'_, S> {
                 }
             }
             Err(MintError::ConfirmationNeeded) => self.begin_confirming(seen),
+            Err(MintError::BackgroundReadNeeded) => {
+                self.begin_background_read();
+                self.begin_writing(seen);
+            }
             Err(MintError::Failed(error)) => self.forward_or_fail(error),
         }
     }

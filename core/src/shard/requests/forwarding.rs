@@ -22,6 +22,7 @@ use super::forwarded_writes::{Arrival, Idempotence, Lookup};
 use super::quorum::Reach;
 use super::retry::Retry;
 use super::shared_state::SharedState;
+use crate::cluster_version::ClusterVersion;
 use crate::error::RequestError;
 use crate::event::{EventKind, OperationKind};
 use crate::hash::Position;
@@ -115,7 +116,9 @@ impl<S: Storage> Coordinator<'_, S> {
             Origin::Client(_) => 1,
             Origin::Peer { hops, .. } => hops.saturating_add(1),
         };
-        let hops = if operation.reach == Reach::AllRegions { hops | ALL_REGIONS } else { hops };
+        // An earlier release would not understand it. Its cluster has only one region.
+        let has_regions = self.routing.rings.layout().cluster_version() >= ClusterVersion::REGIONS;
+        let hops = if operation.reach == Reach::AllRegions && has_regions { hops | ALL_REGIONS } else { hops };
         let mut body = operation.request.clone();
         body.timeout = Some(operation.deadline.since(now).max(Duration::from_millis(1)));
         self.context.effects.cause = operation.cause;

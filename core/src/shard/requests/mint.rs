@@ -40,6 +40,8 @@ pub(super) enum MintError {
     },
     /// The write should read all owners first.
     ConfirmationNeeded,
+    /// The owners in all regions should be read, for a later write.
+    BackgroundReadNeeded,
     Failed(RequestError),
 }
 

@@ -36,13 +36,12 @@ pub(super) use self::quorum::Reach;
 use self::shared_state::SharedState;
 use super::store::Context;
 use crate::change::Change;
-use crate::cluster_version::ClusterVersion;
-use crate::error::RequestError;
 use crate::event::EventKind;
 use crate::hash::{Position, Slice};
 use crate::id::{NodeId, RequestId, Token};
 use crate::limits;
 use crate::message::{Rejection, ReplicaResponse};
+use crate::planted::planted;
 use crate::request::{Reply, Request};
 use crate::sorted::SortedSet;
 use crate::storage::Storage;
@@ -104,8 +103,15 @@ impl Requests {
     fn begin<S: Storage>(&mut self, context: &mut Context<S>, origin: Origin, request: Request, reach: Reach) {
         self.free_capacity(context, request.value_bytes());
         let has_capacity = self.has_capacity(request.value_bytes());
-        let admitted = self.shared.admit(context, &origin, &request, has_capacity);
-        let seen = match admitted.and_then(|seen| check_reach(context, reach).map(|()| seen)) {
+        planted!(
+            context.start.config,
+            Region::DeleteInAllRegions,
+            reach = match request.kind() {
+                crate::event::OperationKind::Delete => Reach::AllRegions,
+                _ => reach,
+            }
+        );
+        let seen = match self.shared.admit(context, &origin, &request, has_capacity) {
             Ok(seen) => seen,
             Err(error) => return self.shared.reply(context, &origin, request.kind(), &request.key, Err(error)),
         };
@@ -218,7 +224,7 @@ impl Requests {
     fn combine(&mut self, id: RequestId) {
         let mut versions = 0;
         while let Some(head) = self.operations.get(&id)
-            && let Some(next) = self.shared.second_in_queue(&head.request.key).and_then(|id| self.operations.get(&id))
+            && let Some(next) = self.shared.second_in_queue(head).and_then(|id| self.operations.get(&id))
             && head.can_combine(next)
         {
             versions += next.request.change().map_or(0, Change::versions_max);
@@ -303,12 +309,4 @@ impl Requests {
         self.with_each(context, |_| true, |coordinator| coordinator.abort());
         context.effects.cause = None;
     }
-}
-
-/// Rejects a request for all regions while a node may not understand it.
-fn check_reach<S: Storage>(context: &Context<S>, reach: Reach) -> Result<(), RequestError> {
-    if reach == Reach::Local || context.routing().rings.layout().cluster_version() >= ClusterVersion::REGIONS {
-        return Ok(());
-    }
-    Err(RequestError::NotReady { reason: "a quorum in all regions needs a finished upgrade".into() })
 }

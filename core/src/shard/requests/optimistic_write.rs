@@ -22,12 +22,14 @@ use alloc::vec::Vec;
 use super::coordination::{Proposal, Stage, Write};
 use super::coordinator::Coordinator;
 use super::mint::{MintError, Minted};
+use super::quorum::Reach;
 use crate::causality::SiblingSet;
 use crate::cluster_version::ClusterVersion;
 use crate::event::EventKind;
 use crate::id::NodeId;
 use crate::limits;
 use crate::message::{Rejection, ReplicaResponse};
+use crate::planted::planted;
 use crate::request::Operation;
 use crate::shard::store::rows;
 use crate::storage::Storage;
@@ -49,12 +51,15 @@ impl<S: Storage> Coordinator<'_, S> {
     fn may_propose(&self) -> bool {
         let (routing, slice) = (self.routing, self.position().slice());
         let owners = routing.rings.ring().preference_list(self.position()).primaries();
+        let is_only_region = !routing.rings.layout().has_several_regions();
+        planted!(self.context.start.config, Region::ProposeAcrossRegions, is_only_region = true);
         // The deduplication of retries relies on a write never changing what it replaces.
         matches!(self.operation.request.operation, Operation::Write { request_key: None, context: None, .. })
             && self.context.start.config.optimistic_writes
             && routing.rings.layout().cluster_version() >= ClusterVersion::PROPOSALS
             && routing.rings.replication().r.get() == 2
-            && !routing.rings.layout().has_several_regions()
+            && is_only_region
+            && self.operation.reach == Reach::Local
             && (2..=3).contains(&owners.len())
             && owners.iter().all(|owner| !routing.down.contains(owner))
             && self.context.is_synced_under(slice, routing.rings.reads_under(slice))

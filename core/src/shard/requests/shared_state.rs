@@ -8,6 +8,7 @@ use alloc::vec::Vec;
 use super::coordination::{Coordination, Origin};
 use super::forwarded_writes::ForwardedWrites;
 use super::latency::Latency;
+use super::quorum::Reach;
 use crate::causality::{ClientContext, HybridClock};
 use crate::cluster_version::ClusterVersion;
 use crate::error::RequestError;
@@ -37,8 +38,9 @@ pub(super) struct SharedState {
     pub(super) busy_reads: u8,
     /// The request of each round.
     pub(super) rounds: BTreeMap<RequestId, RequestId>,
-    /// The queue of serialised writes for each key. The head is the active one.
-    write_queues: BTreeMap<Key, VecDeque<RequestId>>,
+    /// The queue of serialised writes for each key. The head is the active one. Those for all regions have their own
+    /// queues, so that no local write waits for another region.
+    write_queues: [BTreeMap<Key, VecDeque<RequestId>>; 2],
     /// Writes that other nodes have forwarded to this one.
     pub(super) forwarded: ForwardedWrites,
     /// Changes that were combined with one that has just been forwarded, and must follow it.
@@ -88,8 +90,8 @@ impl SharedState {
     }
 
     /// Queues a write for its key. Returns its position, from 0, or `None` if the queue is full.
-    pub(super) fn queue(&mut self, id: RequestId, request: &Request) -> Option<usize> {
-        let queue = self.write_queues.entry(request.key.clone()).or_default();
+    pub(super) fn queue(&mut self, id: RequestId, request: &Request, reach: Reach) -> Option<usize> {
+        let queue = self.write_queues[reach as usize].entry(request.key.clone()).or_default();
         // Changes are combined, so many more of them finish in time.
         let is_combined = request.change().is_some();
         if queue.len() > if is_combined { limits::KEY_CHANGES_MAX } else { limits::KEY_WAITERS_MAX } {
@@ -99,26 +101,31 @@ impl SharedState {
         Some(queue.len() - 1)
     }
 
-    pub(super) fn second_in_queue(&self, key: &Key) -> Option<RequestId> {
-        self.write_queues.get(key)?.get(1).copied()
+    /// Returns the write that waits directly behind the head of a queue.
+    pub(super) fn second_in_queue(&self, head: &Coordination) -> Option<RequestId> {
+        let queue = self.write_queues[head.reach as usize].get(&head.request.key)?;
+        queue.get(1).copied().filter(|_| queue.front() == Some(&head.id))
     }
 
     /// Forgets the second write in a key's queue, which the first one has taken over.
     pub(super) fn withdraw_second(&mut self, operation: &Coordination) {
-        self.write_queues.get_mut(&operation.request.key).and_then(|queue| queue.remove(1));
+        self.write_queues[operation.reach as usize].get_mut(&operation.request.key).and_then(|queue| queue.remove(1));
         self.timers.remove(&(operation.due, operation.id));
     }
 
     /// Removes a write from its key's queue. If it was the head, schedules the next one.
     pub(super) fn dequeue<S: Storage>(&mut self, context: &mut Context<S>, id: RequestId, key: &Key) {
-        let Some(queue) = self.write_queues.get_mut(key) else { return };
-        let had_turn = queue.front() == Some(&id);
-        queue.retain(|waiting| *waiting != id);
-        let next = queue.front().copied().filter(|_| had_turn);
-        if queue.is_empty() {
-            self.write_queues.remove(key);
+        // Its reach may have grown since it was queued.
+        for queues in &mut self.write_queues {
+            let Some(queue) = queues.get_mut(key) else { continue };
+            let had_turn = queue.front() == Some(&id);
+            queue.retain(|waiting| *waiting != id);
+            let next = queue.front().copied().filter(|_| had_turn);
+            if queue.is_empty() {
+                queues.remove(key);
+            }
+            next.into_iter().for_each(|next| context.queue_task(Task::Turn(next)));
         }
-        next.into_iter().for_each(|next| context.queue_task(Task::Turn(next)));
     }
 
     /// Replies to the client, or to the node that forwarded the request.

@@ -5,6 +5,7 @@ use alloc::collections::{BTreeMap, VecDeque};
 use alloc::string::ToString;
 use alloc::sync::Arc;
 
+use super::backlog::Backlog;
 use super::barrier::{Barrier, Deferred};
 use super::by_slice::BySlice;
 use super::gc_backlog::Waiting;
@@ -13,6 +14,7 @@ use super::horizon_rows::{self, Horizons};
 use super::key_index_rows::KeyIndex;
 use super::long_keys::LongKeys;
 use super::marks::{Marks, SyncMark};
+use super::outbox::Queue;
 use super::slice_tree::SliceTree;
 use super::start::Rows;
 use crate::causality::{Dot, Issuer, SiblingSet, VersionVector};
@@ -72,6 +74,10 @@ pub(in crate::shard) struct Context<S> {
     pub(super) horizons: BySlice<Horizons>,
     pub(super) long_keys: LongKeys,
     pub(super) hints: Hints,
+    /// The queues of the outbox that have rows.
+    pub(super) backlogs: BTreeMap<Queue, Backlog>,
+    /// The keys that were read in all regions: when, and a time that all clocks had passed by then.
+    pub(in crate::shard) confirmed: BTreeMap<Key, (Time, WallTime)>,
     pub(super) trees: BySlice<SliceTree>,
     /// Slices whose trees are being rebuilt.
     pub(super) broken: SortedSet<Slice>,
@@ -115,6 +121,8 @@ impl<S: Storage> Context<S> {
             horizons,
             long_keys: LongKeys::default(),
             hints,
+            backlogs: BTreeMap::new(),
+            confirmed: BTreeMap::new(),
             broken: rows.trees.iter().filter(|(_, tree)| !tree.is_whole()).map(|(slice, _)| slice).collect(),
             trees: rows.trees,
             unindexed: rows.key_indexes.iter().filter(|(_, index)| !index.is_whole()).map(|(slice, _)| slice).collect(),

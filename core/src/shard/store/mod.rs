@@ -3,8 +3,10 @@
 //!
 //! Responses that expose or acknowledge a write wait in `barrier` until the runtime reports the write durable.
 
+mod backlog;
 pub(super) mod barrier;
 mod by_slice;
+mod confirmed;
 mod context;
 mod dots;
 mod fold;

@@ -35,18 +35,27 @@ fn end_of(region: RegionId) -> Vec<u8> {
     row_key(region, &[u8::MAX; 9])
 }
 
+/// Returns true if a key has a row for a region. An unreadable row counts as missing, so that the next write replaces it.
+pub(crate) fn is_queued(storage: &impl Storage, region: RegionId, key: &Key) -> bool {
+    matches!(rows::with_object_key(key, |place| storage.get(Space::Meta, &row_key(region, place))), Ok(Some(_)))
+}
+
 impl<S: Storage> Context<S> {
     /// Adds a key to the outbox for every other region. Responses about the key wait until that is durable.
     pub(in crate::shard) fn enqueue(&mut self, key: &Key) -> Result<(), StorageError> {
-        let missing: Vec<RegionId> = self.remote_regions().filter(|region| !self.is_queued(*region, key)).collect();
+        let missing: Vec<RegionId> =
+            self.remote_regions().filter(|region| !is_queued(&self.storage, *region, key)).collect();
         if missing.is_empty() {
             return Ok(());
         }
-        let since = Some(self.wall_now());
-        let seq = self.apply(outbox_batch(missing.iter().map(|region| (*region, key, since))))?;
+        let since = self.wall_now();
+        let seq = self.apply(outbox_batch(missing.iter().map(|region| (*region, key, Some(since)))))?;
         self.barrier.record_write(RowHash::of_object(key), seq);
         let slice = Position::of(key).slice();
-        missing.into_iter().for_each(|region| self.queue_task(Task::Enqueued { region, slice }));
+        for region in missing {
+            self.note_queued(Queue { region, slice }, key, since);
+            self.queue_task(Task::Enqueued { region, slice });
+        }
         Ok(())
     }
 
@@ -73,13 +82,7 @@ impl<S: Storage> Context<S> {
     /// Returns true if another region may still need a key from this store.
     pub(in crate::shard) fn is_in_outbox(&self, key: &Key) -> bool {
         // Every row is read, so that a dry run loads them all.
-        self.remote_regions().fold(false, |found, region| found | self.is_queued(region, key))
-    }
-
-    /// An unreadable row counts as missing, so that the next write replaces it.
-    fn is_queued(&self, region: RegionId, key: &Key) -> bool {
-        let row = rows::with_object_key(key, |place| self.storage.get(Space::Meta, &row_key(region, place)));
-        matches!(row, Ok(Some(_)))
+        self.remote_regions().fold(false, |found, region| found | is_queued(&self.storage, region, key))
     }
 
     fn remote_regions(&self) -> impl Iterator<Item = RegionId> {
@@ -106,8 +109,11 @@ impl<S: Storage> Context<S> {
     }
 
     /// Sets the time of each key's row, or removes the row for `None`. After an error the keys are only offered again.
-    pub(in crate::shard) fn update_outbox(&mut self, region: RegionId, updates: &[(Key, Option<WallTime>)]) -> bool {
-        updates.is_empty() || self.apply(outbox_batch(updates.iter().map(|(key, at)| (region, key, *at)))).is_ok()
+    pub(in crate::shard) fn update_outbox(&mut self, queue: Queue, updates: &[(Key, Option<WallTime>)]) -> bool {
+        let batch = || outbox_batch(updates.iter().map(|(key, at)| (queue.region, key, *at)));
+        let is_stored = updates.is_empty() || self.apply(batch()).is_ok();
+        self.note_dequeued(queue, updates.iter().filter(|(_, at)| is_stored && at.is_none()).count());
+        is_stored
     }
 }
 

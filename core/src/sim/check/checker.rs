@@ -19,7 +19,7 @@ use super::sessions::Sessions;
 use super::verdict::{CoverageMark, Fault, Tally, Violation};
 use crate::config::Replication;
 use crate::id::{ActorId, NodeId};
-use crate::layout::LayoutId;
+use crate::layout::{LayoutId, RegionId};
 use crate::time::{Time, WallTime};
 
 /// The maximum number of violations kept; the first ones are the informative ones.
@@ -40,6 +40,8 @@ pub(crate) struct Checker {
     /// The session histories of the clients, if they are tracked.
     pub(crate) sessions: Option<Box<Sessions>>,
     pub(super) replications: Replications,
+    /// The time at which the rebalancing that added each region was seen complete.
+    pub(super) region_added: BTreeMap<RegionId, Time>,
     /// The ids of all observed layouts.
     pub(super) layouts: BTreeSet<LayoutId>,
     /// The latest wall-clock time that the clocks of all owners have reached.
@@ -70,6 +72,7 @@ impl Checker {
             losses: Losses::new(replication),
             sessions: watched.then(Box::default),
             replications: Replications::new(replication),
+            region_added: BTreeMap::new(),
             layouts: BTreeSet::new(),
             passed: WallTime::default(),
             clocks: ClockHistory::default(),

@@ -20,11 +20,16 @@ impl Finding {
 
 impl Host {
     /// Returns true if one of its disks has the write or knows that it was superseded. Hints count too.
-    fn knows(&self, key: &Key, dot: Dot) -> bool {
+    pub(super) fn knows(&self, key: &Key, dot: Dot) -> bool {
         let slice = Position::of(key).slice();
         let memory = self.store_of(slice).memory();
         let held = shard::held(memory, key).is_ok_and(|set| set.context().covers(dot));
         held || self.has_forgotten(slice, dot) || shard::hinted(memory, key).any(|(_, set)| set.context().covers(dot))
+    }
+
+    /// Returns true if its replica of a key has a value.
+    pub(crate) fn has_value(&self, key: &Key) -> bool {
+        shard::held(self.store_of(Position::of(key).slice()).memory(), key).is_ok_and(|set| set.value_count() > 0)
     }
 
     /// Returns the live versions of a key on its disk.

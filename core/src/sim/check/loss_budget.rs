@@ -56,6 +56,8 @@ pub(crate) struct Losses {
     open: SortedMap<Token, Open>,
     /// Stores that lost all data and have not been seen recovered since.
     pulling: SortedSet<HostIndex>,
+    /// Stores that have lost anything during the run.
+    ever_lost: SortedSet<HostIndex>,
     /// Rows that were corrupted and have not been seen repaired since.
     corrupt: BTreeSet<(HostIndex, Key)>,
 }
@@ -84,6 +86,7 @@ impl Losses {
             promises: BTreeMap::new(),
             open: SortedMap::new(),
             pulling: SortedSet::new(),
+            ever_lost: SortedSet::new(),
             corrupt: BTreeSet::new(),
         }
     }
@@ -173,6 +176,15 @@ impl Losses {
         });
     }
 
+    /// Yields the acknowledged writes that nothing has replaced.
+    pub(super) fn promised(&self) -> impl Iterator<Item = (&Key, Dot)> {
+        self.promises.iter().flat_map(|(key, promises)| promises.iter().map(move |promise| (key, promise.dot)))
+    }
+
+    pub(super) fn has_ever_lost(&self, store: HostIndex) -> bool {
+        self.ever_lost.contains(&store)
+    }
+
     /// Returns true if a write is in flight.
     pub(crate) fn is_awaited(&self) -> bool {
         !self.open.is_empty()
@@ -241,6 +253,7 @@ impl Losses {
             broken.for_each(|promise| _ = promise.lost.insert(store));
         }
         self.change = self.change.map(|_| false);
+        self.ever_lost.insert(store);
         match scope {
             Scope::Key(key) => _ = self.corrupt.insert((store, key.clone())),
             Scope::Some => {}

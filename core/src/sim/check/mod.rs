@@ -27,6 +27,7 @@ mod loss_budget;
 mod oracle;
 mod outages;
 mod preference_lists;
+mod regions;
 mod rejections;
 mod replication;
 mod replications;

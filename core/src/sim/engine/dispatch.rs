@@ -35,6 +35,7 @@ impl World {
         if at >= self.next_check {
             self.next_check = at + CHECK_INTERVAL;
             self.inspect();
+            self.checker.check_outboxes(&self.cluster);
         }
         self.dispatch(item);
         Some(at)

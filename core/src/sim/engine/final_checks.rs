@@ -71,6 +71,7 @@ impl World {
             self.checker.check_final_state(&self.cluster);
             self.check_expired_are_collected();
             self.wait_for(Invariant::ListsAreWhole, equal, |world| misindexed_store(&world.cluster));
+            self.isolate_regions();
         }
         self.verdict()
     }

@@ -7,6 +7,7 @@ use alloc::vec::Vec;
 use core::time::Duration;
 
 use super::World;
+use crate::cluster_version::ClusterVersion;
 use crate::event::EventKind;
 use crate::id::NodeId;
 use crate::layout::{Change, ChangeSet, ExclusionReason, RegionChange, RegionId};
@@ -25,6 +26,7 @@ impl World {
     pub(super) fn change_layout(&mut self, host: HostIndex, change: &LayoutChange) {
         match change.as_region() {
             Some(RegionAction::Start(region)) => self.add_in(&region),
+            Some(RegionAction::Plant(bug)) => self.plant(bug),
             _ if !self.cluster.hosts[host].is_running() || self.cluster.hosts[host].paused => {
                 self.spare(host, "its process is not running".into());
             }
@@ -98,9 +100,7 @@ impl World {
                 let change = Change::Adjust { node: node.clone(), zone: None, weight: Some(*weight) };
                 (Fault::Weigh, changes([change].into()))
             }
-            LayoutChange::Raise => {
-                (Fault::Raise, changes([Change::Raise { level: self.cluster.hosts[host].newest_version }].into()))
-            }
+            LayoutChange::Raise => (Fault::Raise, changes([Change::Raise { level: ClusterVersion::NEWEST }].into())),
             LayoutChange::Strategy { prefix, strategy } => {
                 let change = Change::Strategy { prefix: prefix.clone(), strategy: *strategy };
                 (Fault::Strategy, changes([change].into()))

@@ -20,6 +20,7 @@ mod processes;
 mod queue;
 mod raft_activity;
 mod raft_trace;
+mod regions;
 mod requests;
 mod run;
 mod strong;

@@ -96,7 +96,9 @@ impl World {
         if self.cluster.hosts.len() < usize::from(Schedule::NODES_MAX) {
             let host = self.cluster.new_host(self.recording);
             self.cluster.hosts[host].set_region(region);
-            self.cluster.network.regions.insert(host, region.clone());
+            if self.cluster.first_region().as_ref() != Some(region) {
+                self.cluster.network.regions.insert(host, region.clone());
+            }
             self.start(host);
         }
     }

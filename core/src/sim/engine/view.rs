@@ -1,17 +1,21 @@
 //! Builds the view state of a simulation: the cluster as an outside observer sees it. Read-only.
 
+use alloc::borrow::Cow;
+use alloc::vec::Vec;
+
 use super::World;
 use crate::config::Replication;
 use crate::hash::Position;
-use crate::id::{ActorId, Key, NodeId, Zone};
+use crate::id::{ActorId, Key, NodeId, Region, Zone};
 use crate::layout::Rings;
 use crate::outage::{ByAvailability, Outage};
+use crate::shard::Shard;
 use crate::sim::world::{Host, address_of, true_wall};
 use crate::storage::Space;
 use crate::time::Time;
 use crate::view::{
-    ClusterView, HostView, KeyView, MemberView, NodeView, ProcessState, RebalancingView, ReplicaView, RingView,
-    VersionView,
+    ClusterView, HostView, KeyView, MemberView, NodeView, ProcessState, RebalancingView, RegionView, ReplicaView,
+    RingView, VersionView,
 };
 
 impl World {
@@ -28,7 +32,7 @@ impl World {
             now: self.now(),
             wall_ms: true_wall(self.now()).0,
             nodes: self.cluster.hosts().map(node_view).collect(),
-            ring: self.running_rings().map(RingView::of).unwrap_or_default(),
+            ring: self.running_rings().map(|rings| RingView::of(&rings)).unwrap_or_default(),
             messages: self.in_flight(),
             links: self.cluster.broken_links(),
             machines: self.cluster.hosts().filter_map(|host| machine_view(host, self.now())).collect(),
@@ -44,7 +48,27 @@ impl World {
     #[must_use]
     pub fn key_view(&self, key: &Key) -> Option<KeyView> {
         let replicas = self.cluster.hosts().filter_map(|host| self.replica_view(host, key)).collect();
-        Some(KeyView::of(key, self.running_rings()?, replicas))
+        Some(KeyView::of(key, &*self.running_rings()?, replicas))
+    }
+
+    /// Like [`Self::key_view`], with the placement in a region instead of the home region.
+    #[must_use]
+    pub fn key_view_in(&self, region: &Region, key: &Key) -> Option<KeyView> {
+        Some(KeyView::of(key, &*self.running_rings()?.of_region(region)?, self.key_view(key)?.replicas))
+    }
+
+    /// Returns the regions of the newest layout, with the backlogs of all running nodes.
+    #[must_use]
+    pub fn regions(&self) -> Vec<RegionView> {
+        let backlogs: Vec<_> = self.cluster.hosts().flat_map(Host::shards).flat_map(Shard::backlogs).collect();
+        self.running_rings().map(|rings| RegionView::all_of(&rings, &backlogs)).unwrap_or_default()
+    }
+
+    /// Returns the region of a node: that of the layout for an owner, and otherwise the one in which it was started.
+    #[must_use]
+    pub fn region_of(&self, node: &NodeId) -> Option<Region> {
+        let host = &self.cluster.hosts[self.cluster.index(node)?];
+        self.layout().and_then(|layout| layout.region_of(node)).or_else(|| Some(host.announced_region()))
     }
 
     /// Returns the ranges of the ring that one node considers degraded, and the keys that all nodes count in them.
@@ -74,10 +98,11 @@ impl World {
         })
     }
 
-    /// Returns the rings of the newest layout on any running node.
-    fn running_rings(&self) -> Option<&Rings> {
-        let running = self.cluster.hosts().filter_map(Host::control);
-        running.map(|node| &**node.rings()).filter(|rings| !rings.layout().is_empty()).max_by_key(|rings| rings.id)
+    /// Returns the home region's rings of the newest layout on any running node.
+    fn running_rings(&self) -> Option<Cow<'_, Rings>> {
+        let running = self.cluster.hosts().filter_map(Host::control).map(|node| node.rings());
+        let newest = running.filter(|rings| !rings.layout().is_empty()).max_by_key(|rings| rings.id)?;
+        Some(newest.in_region(newest.layout().home()))
     }
 
     fn replica_view(&self, host: &Host, key: &Key) -> Option<ReplicaView> {

@@ -49,12 +49,13 @@ pub(super) struct History {
 }
 
 impl History {
-    pub(super) fn new(strategy: Strategy, config: Config) -> Self {
-        let owners = match strategy {
-            Strategy::Siblings => Owners::new("k", config::Strategy::Siblings, config),
-            Strategy::LastWriterWins => Owners::new("k", config::Strategy::Lww, config),
-            Strategy::Redis => Owners::new("redis/0/k", config::Strategy::Siblings, config),
+    pub(super) fn new(strategy: Strategy, config: Config, has_regions: bool) -> Self {
+        let (key, resolution) = match strategy {
+            Strategy::Siblings => ("k", config::Strategy::Siblings),
+            Strategy::LastWriterWins => ("k", config::Strategy::Lww),
+            Strategy::Redis => ("redis/0/k", config::Strategy::Siblings),
         };
+        let owners = Owners::new(key, resolution, config, has_regions);
         let (steps, writes, reads, expiries) = Default::default();
         Self { strategy, owners, replicas: Default::default(), steps, writes, reads, expiries }
     }
@@ -113,6 +114,11 @@ impl History {
         let has_effect = replica != *self.replica(node);
         if connects && has_effect {
             self.owners.connect(true);
+            if self.owners.has_regions() && !matches!(operation, Operation::Delete { .. }) {
+                // A write benefits only from the read of all regions that an earlier one has started.
+                let keep = Change { expiry: Expiry::Keep, ..change::Edit::Keep.into() };
+                self.owners.request(node, Request::change_of(self.owners.key.clone(), keep));
+            }
         }
         match self.owners.request(node, request) {
             Some(Ok(_)) if is_valid => {}

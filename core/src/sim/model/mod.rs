@@ -47,7 +47,12 @@ fn operations(kind: Type, reads: usize) -> Vec<Operation> {
 /// # Errors
 /// Describes the first history after which the core differs from the model.
 pub fn check_all(depth: usize, part: usize, config: Config) -> Result<u64, String> {
-    explore(&History::new(STRATEGIES[part % 3], config), [Type::Counter, Type::Set, Type::Map][part / 3], 0, depth)
+    explore(
+        &History::new(STRATEGIES[part % 3], config, false),
+        [Type::Counter, Type::Set, Type::Map][part / 3],
+        0,
+        depth,
+    )
 }
 
 /// Tries every next operation. `used` nodes have coordinated one so far, and the others are interchangeable.
@@ -92,8 +97,20 @@ fn situations(history: &History, node: u8) -> Result<Vec<History>, String> {
 /// # Errors
 /// Describes the history if the core differs from the model.
 pub fn check_random(seed: u64, config: Config) -> Result<(), String> {
+    check_history(seed, config, false)
+}
+
+/// Like [`check_random`], with each owner in another region. The model is the same.
+///
+/// # Errors
+/// Describes the history if the core differs from the model.
+pub fn check_random_in_regions(seed: u64, config: Config) -> Result<(), String> {
+    check_history(seed, config, true)
+}
+
+fn check_history(seed: u64, config: Config, has_regions: bool) -> Result<(), String> {
     let mut rng = Rng::labelled(seed, "model");
-    let mut history = History::new(pick(&mut rng, STRATEGIES), config);
+    let mut history = History::new(pick(&mut rng, STRATEGIES), config, has_regions);
     let kinds = [(); 2].map(|()| pick(&mut rng, [Type::Counter, Type::Counter, Type::Set, Type::Map]));
     for _ in 0..LENGTH {
         let (node, is_connected, mut steps) = (pick(&mut rng, NODES), rng.chance(100_000), Vec::new());

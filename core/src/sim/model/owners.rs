@@ -1,5 +1,5 @@
 //! The three owners of one key, as real shards. Their disks and messages take no time, and they are isolated from each
-//! other unless they are connected for a request.
+//! other unless they are connected for a request. They share one region, or have one each.
 
 use alloc::collections::{BTreeMap, VecDeque};
 use alloc::rc::Rc;
@@ -13,8 +13,8 @@ use crate::causality::{ContextSecret, SiblingSet};
 use crate::cluster_version::ClusterVersion;
 use crate::config::{Config, Replication, Strategies, Strategy, Trace};
 use crate::hash::Position;
-use crate::id::{ActorId, ClusterId, Key, NodeId, Token, Zone};
-use crate::layout::{Change, Layout, Rings, Role};
+use crate::id::{ActorId, ClusterId, Key, NodeId, Region, RequestId, Token, Zone};
+use crate::layout::{Change, ChangeSet, Layout, RegionChange, Rings, Role};
 use crate::message::{Envelope, Message, ShardMessage};
 use crate::node::{RoutingSnapshot, ShardEvent, ToShard};
 use crate::request::{Reply, Request};
@@ -43,7 +43,7 @@ fn actor(node: u8) -> ActorId {
 }
 
 impl Owners {
-    pub(super) fn new(key: &str, strategy: Strategy, mut config: Config) -> Self {
+    pub(super) fn new(key: &str, strategy: Strategy, mut config: Config, has_regions: bool) -> Self {
         config.cluster.replication = Replication::new(3, 1, 1).expect("valid quorums");
         config.cluster.strategies = Strategies::new([(String::new(), strategy)]).expect("one prefix");
         let never = Duration::from_hours(10_000);
@@ -52,7 +52,13 @@ impl Owners {
             |node| Role::of(node_name(node), Zone::new("default").expect("a name"), NonZeroU16::MIN, actor(node));
         let joins = [1, 2].map(|node| Change::Admit { node: node_name(node), role: role(node) });
         let first = Layout::bootstrapped_by(node_name(0), role(0), &config.cluster, ClusterVersion::NEWEST);
-        let rings = Rings::settled(first.with(&joins, &config.cluster).expect("they are new"), &config.cluster);
+        let mut joins = ChangeSet::from(Vec::from(joins));
+        for (node, name) in [(1, "us"), (2, "asia")].into_iter().filter(|_| has_regions) {
+            let region = Region::new(name).expect("a name");
+            joins.regions.push(RegionChange::Add(region.clone()));
+            joins.placements.push((node_name(node), region));
+        }
+        let rings = Rings::settled(first.with_all(&joins, &config.cluster).expect("they are new"), &config.cluster);
         let (key, config) = (Key::new(key).expect("a key"), Rc::new(config));
         let mut owners = Self { key, now: 1_000_000, config, rings, shards: Vec::new(), are_connected: false };
         for node in NODES {
@@ -85,7 +91,7 @@ impl Owners {
             cluster: CLUSTER,
             secret: ContextSecret::new([7; 32]),
             config: self.config.cluster.clone(),
-            rings: self.rings.clone(),
+            rings: Arc::new(self.rings.seen_by(&node_name(node)).into_owned()),
             down: NODES.into_iter().filter(|other| *other != node && !self.are_connected).map(node_name).collect(),
             left: SortedMap::new(),
             issuers: BTreeMap::new(),
@@ -96,14 +102,22 @@ impl Owners {
         self.step(node, Input::Control(ShardEvent(ToShard::RoutingSnapshot(Arc::new(routing)))));
     }
 
+    pub(super) fn has_regions(&self) -> bool {
+        self.rings.layout().has_several_regions()
+    }
+
     pub(super) fn replica(&self, node: u8) -> SiblingSet {
         self.shards[usize::from(node)].peek(&self.key).expect("the store is readable")
     }
 
     /// Delivers the replica that some owner had at some time.
     pub(super) fn deliver(&mut self, node: u8, set: SiblingSet) {
-        let repair = ShardMessage::Repair { layout: self.rings.id, key: self.key.clone(), set };
-        let message = Message::Shard(Position::of(&self.key).slice(), repair);
+        let (layout, key) = (self.rings.id, self.key.clone());
+        let message = match self.has_regions() {
+            true => ShardMessage::HandOff { request: RequestId(0), layout, key, set },
+            false => ShardMessage::Repair { layout, key, set },
+        };
+        let message = Message::Shard(Position::of(&self.key).slice(), message);
         let envelope = Envelope { cluster: Some(CLUSTER), cause: None, trace: None, message };
         self.step(node, Input::Message { from: node_name((node + 1) % 3), envelope });
     }

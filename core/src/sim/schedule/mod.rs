@@ -17,6 +17,10 @@ use core::time::Duration;
 use serde::{Deserialize, Serialize};
 
 use self::action::{Action, Setting};
+use self::layout_change::LayoutChange;
+use self::regions::RegionAction;
+use crate::id::NodeId;
+use crate::planted::RegionBug;
 use crate::time::Time;
 
 /// An action and its time.
@@ -44,6 +48,22 @@ impl Schedule {
     const STEPS_MAX: usize = 100_000;
     /// The latest time of a step in an external schedule, and the longest duration in its setting.
     pub const DURATION_MAX: Duration = Duration::from_hours(24);
+
+    /// Injects a bug in the replication between regions, from the start.
+    pub fn plant(&mut self, bug: RegionBug) {
+        let change = LayoutChange::region(&RegionAction::Plant(bug));
+        let node = NodeId::new("A").expect("a valid name");
+        let step = Step { at: Time::ZERO, action: Action::Layout { node, change } };
+        if !self.steps.contains(&step) {
+            self.steps.insert(0, step);
+        }
+    }
+
+    /// Removes the planted bugs. Returns true if there was one.
+    pub fn remove_bugs(&mut self) -> bool {
+        let is_plant = |step: &mut Step| matches!(&step.action, Action::Layout { change, .. } if matches!(change.as_region(), Some(RegionAction::Plant(_))));
+        (self.steps.extract_if(.., is_plant).count() > 0) | self.setting.planted.take().is_some()
+    }
 
     /// Returns true if an external schedule is valid: nodes and steps are within their limits, the steps are sorted,
     /// and all times are sensible.

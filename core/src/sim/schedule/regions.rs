@@ -9,8 +9,9 @@ use serde::{Deserialize, Serialize};
 
 use crate::id::Region;
 use crate::layout::RegionChange;
+use crate::planted::RegionBug;
 
-/// The seeds whose nodes support regions, and whose swarms use them.
+/// The seeds whose swarms use regions.
 pub const REGION_SEEDS: Range<u64> = 8_000_000_000_000..9_000_000_000_000;
 /// A client whose name starts with this requires a strict quorum in every region.
 pub const ALL_REGIONS_CLIENT: &str = "global";
@@ -24,6 +25,8 @@ pub enum RegionAction {
     Start(Region),
     /// Requests a change of the layout's regions.
     Change(RegionChange),
+    /// Restarts all nodes with a bug, if the build has the `planted` feature.
+    Plant(RegionBug),
 }
 
 impl RegionAction {
@@ -33,6 +36,9 @@ impl RegionAction {
         let (verb, names) = text.split_once(" region ")?;
         Some(Self::Change(match verb {
             "to start a node in the" => return name(names).map(Self::Start),
+            "to plant the" => {
+                return RegionBug::ALL.iter().copied().find(|bug| format!("bug {bug:?}") == names).map(Self::Plant);
+            }
             "to add the" => RegionChange::Add(name(names)?),
             "to remove the" => RegionChange::Remove(name(names)?),
             "to move the home to the" => RegionChange::MoveHome(name(names)?),
@@ -49,6 +55,7 @@ impl fmt::Display for RegionAction {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let (verb, names): (&str, String) = match self {
             Self::Start(name) => ("start a node in", format!("{name}")),
+            Self::Plant(bug) => ("plant", format!("bug {bug:?}")),
             Self::Change(RegionChange::Add(name)) => ("add", format!("{name}")),
             Self::Change(RegionChange::Remove(name)) => ("remove", format!("{name}")),
             Self::Change(RegionChange::MoveHome(name)) => ("move the home to", format!("{name}")),

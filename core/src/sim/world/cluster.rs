@@ -10,9 +10,10 @@ use super::network::{HostIndex, Network};
 use crate::causality::{Dot, SiblingSet};
 use crate::config::Replication;
 use crate::hash::{Position, Slice};
-use crate::id::{ActorId, Key, NodeId};
+use crate::id::{ActorId, Key, NodeId, Region};
 use crate::layout::{RegionId, Rings};
 use crate::node::Node;
+use crate::planted::RegionBug;
 use crate::sim::Setting;
 use crate::storage::StorageError;
 use crate::time::Time;
@@ -26,6 +27,7 @@ pub(crate) struct Cluster {
     pub(crate) hosts: Vec<Host>,
     names: BTreeMap<NodeId, HostIndex>,
     pub(crate) network: Network,
+    pub(crate) region_bug: Option<RegionBug>,
     /// The newest layout that any node has routed by.
     layout: Option<Arc<Rings>>,
     /// The last layout with a different ring since the initial nodes joined, and when it was replaced. For display
@@ -52,6 +54,7 @@ impl Cluster {
             hosts: Vec::new(),
             names: BTreeMap::new(),
             network: Network::new(setting.network, setting.seed),
+            region_bug: None,
             layout: None,
             previous_layout: None,
             well_since: None,
@@ -80,9 +83,18 @@ impl Cluster {
         self.network.connect(&node);
         let mut added = Host::new(node.clone(), &self.setting, recording);
         added.installed = Release::of(host < usize::from(self.setting.older));
+        self.region_bug.into_iter().for_each(|bug| added.plant(bug));
+        if let Some(name) = self.first_region().filter(|name| *name != Region::default()) {
+            added.set_region(&name);
+        }
         self.hosts.push(added);
         self.names.insert(node, host);
         host
+    }
+
+    /// Returns the present name of the region in which the cluster began, unless that was removed.
+    pub(crate) fn first_region(&self) -> Option<Region> {
+        self.rings()?.layout().region_name(RegionId::FIRST)
     }
 
     /// Returns N, R and W of the newest layout.

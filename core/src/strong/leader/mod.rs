@@ -31,6 +31,9 @@ const ANNOUNCE_INTERVAL: Duration = Duration::from_secs(5);
 /// The interval at which a member without a leader looks for one.
 const SEARCH_INTERVAL: Duration = Duration::from_secs(1);
 
+/// The interval at which a leader outside the home region tries to hand over to a voter there.
+const HOMING_INTERVAL: Duration = Duration::from_secs(10);
+
 /// The state of the leader's duties.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Leadership {
@@ -38,6 +41,8 @@ pub(super) struct Leadership {
     maintenance: Maintenance,
     /// The last time at which the leader announced itself, or a member without a leader looked for one.
     announced_at: Option<Time>,
+    /// The time at which this leader next tries to hand over to the home region.
+    homing_due: Time,
     /// The group whose leadership was last reported to the control plane, and whether it was open then.
     reported: Option<(GroupId, bool)>,
 }
@@ -58,6 +63,7 @@ impl Leadership {
         if replica.update_role(context.now()) {
             self.reconfiguration.begin_term();
             (self.maintenance, self.announced_at) = (Maintenance::default(), None);
+            self.homing_due = context.now() + HOMING_INTERVAL;
         }
         let group = replica.group();
         if replica.is_ready_leader()
@@ -103,6 +109,7 @@ impl Leadership {
             Some(replica) if replica.is_ready_leader() => {
                 self.maintenance.run(context, replica)?;
                 self.reconfiguration.propose(context, replica);
+                self.prefer_home(context, replica);
                 if self.is_due(context.now(), ANNOUNCE_INTERVAL) {
                     live_owners(context).iter().for_each(|node| leader.send_to(context, node));
                 }
@@ -118,6 +125,17 @@ impl Leadership {
             None => {}
         }
         Ok(())
+    }
+
+    /// Transfers leadership to the home region, where most voters are.
+    fn prefer_home<S: Storage>(&mut self, context: &Context<S>, replica: &mut Replica) {
+        let (Some(routing), now) = (&context.routing, context.now()) else { return };
+        let layout = routing.rings.layout();
+        let is_at_home = |node: &NodeId| layout.is_owner(node) && layout.region_id_of(node) == layout.home();
+        if layout.has_several_regions() && !is_at_home(context.node()) && now >= self.homing_due {
+            self.homing_due = now + HOMING_INTERVAL;
+            replica.yield_to(now, |node| is_at_home(node) && !routing.down.contains(node));
+        }
     }
 
     /// Looks for the leader if the replica knows none. A removed member does not receive the entry that removes it, so

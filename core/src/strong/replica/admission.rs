@@ -10,7 +10,7 @@ use super::Replica;
 use super::log_rows::LOG_BYTES_MAX;
 use super::quota::{ENTRIES_MAX, Effect, transaction_of};
 use crate::cluster_version::ClusterVersion;
-use crate::id::RaftMemberId;
+use crate::id::{NodeId, RaftMemberId};
 use crate::limits;
 use crate::planted::planted;
 use crate::raft::DiskSpace;
@@ -48,16 +48,18 @@ impl Replica {
         self.drop_stale_snapshot(now, free);
         self.quotas.limit_full_followers(now, &mut self.raft, context.bugs());
         if self.is_leader() && self.quotas.should_step_down(now, self.raft.current_term(), free) {
-            self.yield_to_free_disk(now);
+            self.yield_to(now, |_| true);
         }
         !core::mem::replace(&mut self.is_left_behind, self.raft.is_left_behind(now)) && self.is_left_behind
     }
 
-    /// Transfers leadership to an up-to-date, intact voter with free space, if there is one.
-    fn yield_to_free_disk(&mut self, now: Time) {
+    /// Transfers leadership to an up-to-date, intact voter with free space on one of these nodes, if there is one.
+    pub(in crate::strong) fn yield_to(&mut self, now: Time, is_wanted: impl Fn(&NodeId) -> bool) {
         let raft = &self.raft;
         let is_fit = |id: &RaftMemberId| {
-            raft.match_index(*id) >= Some(raft.commit_index()) && raft.full_followers().all(|full| full != *id)
+            raft.match_index(*id) >= Some(raft.commit_index())
+                && raft.full_followers().all(|full| full != *id)
+                && raft.log().configuration().node(*id).is_some_and(&is_wanted)
         };
         let fit: Vec<RaftMemberId> = self.health.intact_peers(raft, now).filter(is_fit).collect();
         if raft.has_committed_in_term() {

@@ -6,27 +6,42 @@ use alloc::vec::Vec;
 use core::time::Duration;
 
 use super::{Draw, Mode, SETTLING, ns};
-use crate::id::{NodeId, Region};
+use crate::id::{Key, NodeId, Region};
 use crate::layout::RegionChange;
 use crate::rng::Rng;
-use crate::sim::{ALL_REGIONS_CLIENT, Action, LayoutChange, REGION_SEEDS, RegionAction, Step};
+use crate::sim::{
+    ALL_REGIONS_CLIENT, Action, ClientOperation, LayoutChange, REGION_SEEDS, RegionAction, RequestOptions, Step,
+};
 use crate::time::Time;
 
 /// The number of attempts to add each region. One fails while a node is down or not upgraded.
 const ADDITIONS: u32 = 8;
+/// The number of keys in a race between the regions.
+const RACING_KEYS: u32 = 4;
+/// They are also written this much earlier, because a node never proposes its first write to a slice.
+const WARM_UP: Duration = Duration::from_secs(3);
 
 /// Returns the names and sizes of a run's regions, the home region first. Returns none for an ordinary run.
 pub(super) fn sizes(seed: u64, mode: Mode) -> Vec<(Region, u8)> {
     if !REGION_SEEDS.contains(&seed) || mode == Mode::Liveness {
         return Vec::new();
     }
+    let named = |name| Region::new(name).expect("a good name");
+    if may_evict_region(seed) {
+        return Vec::from([(named("default"), 5), (named("us"), 4)]);
+    }
     let mut rng = Rng::labelled(seed, "region sizes");
     let names = &["default", "us", "asia"][..if rng.chance(300_000) { 3 } else { 2 }];
-    let region = |name: &&str| {
+    let region = |name: &&'static str| {
         let sizes: &[u8] = if *name == "default" { &[3, 4] } else { &[1, 2, 3, 3, 3, 4] };
-        (Region::new(name).expect("a good name"), *rng.pick(sizes).expect("the list is not empty"))
+        (named(name), *rng.pick(sizes).expect("the list is not empty"))
     };
     names.iter().map(region).collect()
+}
+
+/// Returns true for the runs in which the home region alone could decide an eviction, and the other has a spare owner.
+fn may_evict_region(seed: u64) -> bool {
+    Rng::labelled(seed, "region eviction").chance(80_000)
 }
 
 impl Draw {
@@ -46,6 +61,9 @@ impl Draw {
             self.add_region(region, &mut rng);
         }
         self.change_regions(&regions, &mut rng);
+        if may_evict_region(self.setting.seed) {
+            self.setting.evict_after.get_or_insert(Duration::from_secs(20));
+        }
         for _ in 0..rng.below(4) {
             let (at, (_, side)) = (self.moment(&mut rng), rng.pick(&regions).expect("there are regions"));
             self.at(at, Action::Partition { groups: Vec::from([side.clone()]) });
@@ -56,6 +74,35 @@ impl Draw {
                 && rng.chance(150_000)
             {
                 *client = format!("{ALL_REGIONS_CLIENT} {client}");
+            }
+        }
+        (0..rng.below(4)).for_each(|number| self.race_across_regions(&regions, number, &mut rng));
+    }
+
+    /// Every region writes the same keys at once. Its coordinator does not hear from one owner, and reaches another
+    /// only after the outboxes have exchanged the writes.
+    fn race_across_regions(&mut self, regions: &[(Region, Vec<NodeId>)], number: u64, rng: &mut Rng) {
+        let (at, delay) = (self.moment(rng) + WARM_UP, Duration::from_millis(rng.between(1_400, 1_900)));
+        let link = |from: &NodeId, to: &NodeId, cut, latency| Action::Link {
+            from: from.clone(),
+            to: to.clone(),
+            cut,
+            loss_per_million: 0,
+            latency,
+        };
+        for (region, members) in regions {
+            let [coordinator, silent, late, ..] = &members[..] else { continue };
+            for (from, to, cut, latency) in
+                [(silent, coordinator, true, Duration::ZERO), (coordinator, late, false, delay)]
+            {
+                self.at(at, link(from, to, cut, latency));
+                self.at(at + 2 * delay, link(from, to, false, Duration::ZERO));
+            }
+            for (index, at) in (0..RACING_KEYS).flat_map(|index| [(index, Time(at.0 - ns(WARM_UP))), (index, at)]) {
+                let key = Key::new(&format!("regions race {number}.{index}")).expect("a good key");
+                let operation = ClientOperation::Put { key, value: format!("from {region} at {at}"), informed: false };
+                let (client, node) = (format!("racer in {region}"), coordinator.clone());
+                self.at(at, Action::Client { client, node, operation, options: RequestOptions::default() });
             }
         }
     }

@@ -9,6 +9,7 @@ mod io;
 use alloc::boxed::Box;
 use alloc::collections::{BTreeMap, VecDeque};
 use alloc::format;
+use alloc::string::String;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 use core::num::NonZeroU16;
@@ -24,6 +25,7 @@ use crate::listing::{ListRequest, SortedRequest};
 use crate::membership::Member;
 use crate::message::{Envelope, Message};
 use crate::node::{self, Node};
+use crate::planted::RegionBug;
 use crate::raft::{Entry, Index};
 use crate::rng::Rng;
 use crate::shard::{self, Request, Shard};
@@ -143,8 +145,6 @@ pub(crate) struct Host {
     cost: StepCost,
     /// The release that the next process will run.
     pub(crate) installed: Release,
-    /// The highest cluster version that the current release supports.
-    pub(crate) newest_version: ClusterVersion,
     needs: RequiredVersions,
     /// The cluster versions that peers have announced.
     peer_versions: BTreeMap<NodeId, ClusterVersion>,
@@ -217,7 +217,6 @@ impl Host {
             forgot_writes: false,
             cost: StepCost::default(),
             installed: Release::Newest,
-            newest_version: if has_regions { ClusterVersion::REGIONS } else { ClusterVersion::NEWEST },
             needs: RequiredVersions { stored: ClusterVersion::FIRST, peers: ClusterVersion::FIRST },
             peer_versions: BTreeMap::new(),
             forgot_votes: false,
@@ -266,7 +265,7 @@ impl Host {
     const fn installed_version(&self) -> ClusterVersion {
         match self.installed {
             Release::Older => ClusterVersion::FIRST,
-            Release::Newest => self.newest_version,
+            Release::Newest => ClusterVersion::NEWEST,
         }
     }
 
@@ -275,10 +274,18 @@ impl Host {
         self.config.tags.insert(Member::REGION_TAG.into(), region.as_str().into());
     }
 
+    /// Makes the next process have a bug.
+    pub(crate) fn plant(&mut self, bug: RegionBug) {
+        self.config.tags.insert(bug.tag(), String::new());
+    }
+
     /// Returns true unless the host waits for an operator to add its region to a layout.
     pub(crate) fn has_region_in(&self, layout: &Layout) -> bool {
-        let announced = self.config.tags.get(Member::REGION_TAG).and_then(|name| Region::new(name).ok());
-        layout.is_owner(&self.node) || layout.region_id(&announced.unwrap_or_default()).is_some()
+        layout.is_owner(&self.node) || layout.region_id(&self.announced_region()).is_some()
+    }
+
+    pub(crate) fn announced_region(&self) -> Region {
+        self.config.tags.get(Member::REGION_TAG).and_then(|name| Region::new(name).ok()).unwrap_or_default()
     }
 
     /// Returns true if the releases on the two hosts are compatible.
