@@ -16,7 +16,7 @@ use crate::group::{Group, KnownGroup};
 use crate::layout::Layout;
 use crate::names::check_token;
 use crate::pool::Nodes;
-use crate::request::{Request, random};
+use crate::request::{Regions, Request, random};
 use crate::response::{all_succeeded, check_status};
 use crate::sessions::Sessions;
 use crate::transport::tls::TlsClient;
@@ -69,7 +69,7 @@ impl Default for ClientOptions {
 ///
 /// See the [crate documentation](crate) for examples.
 #[derive(Clone, Debug)]
-pub struct Client(pub(crate) Arc<Shared>);
+pub struct Client(pub(crate) Arc<Shared>, pub(crate) Regions);
 
 #[derive(Debug)]
 pub(crate) struct Shared {
@@ -142,7 +142,14 @@ impl Client {
         let probes = shared.keep_confirmed(&mut shared.layout().endpoints().cloned().collect());
         // Slower probes finish in the background.
         let _ = tokio::time::timeout(PROBES_WAIT, join_all(probes)).await;
-        Ok(Self(shared))
+        Ok(Self(shared, Regions::Local))
+    }
+
+    /// Returns a client whose reads and writes of eventual keys need a strict quorum in every region. It shares this
+    /// one's connections. Listings stay within the region of the endpoints.
+    #[must_use]
+    pub fn in_all_regions(&self) -> Self {
+        Self(self.0.clone(), Regions::All)
     }
 
     /// Makes idle watches probe their node, so they fail over within 2 s if it hangs. That costs a connection for each watch.
@@ -226,7 +233,7 @@ impl Client {
     pub async fn try_at(&self, endpoint: &Endpoint, request: &Request, limit: Duration) -> Result<Response, Error> {
         let layout = self.0.layout().version;
         let response = check_status(
-            self.send_to(endpoint, async |connection| request.send(connection, layout, limit).await).await?,
+            self.send_to(endpoint, async |connection| request.send(connection, layout, self.1, limit).await).await?,
         )?;
         if request.batched > 0 { all_succeeded(response, request.batched) } else { Ok(response) }
     }

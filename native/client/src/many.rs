@@ -254,7 +254,7 @@ impl Client {
         let body = format!(r#"{{"operations":[{}]}}"#, operations.join(","));
         let timeout_ms = (limit - limit / 10).as_millis().max(1);
         // The options are the same for all.
-        let query = items.first().map_or("", |item| item.request.query());
+        let query = items.first().map_or("", |item| item.request.query()).to_owned() + self.1.query();
         let head = hyper::Request::builder()
             .method(Method::POST)
             .uri(format!("{BATCH}?{query}timeout_ms={timeout_ms}"))

@@ -34,6 +34,23 @@ pub enum Quorum {
     All,
 }
 
+/// The regions in which the requests of a client need their quorum.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Regions {
+    Local,
+    All,
+}
+
+impl Regions {
+    /// Returns the part of a query that selects them.
+    pub(crate) const fn query(self) -> &'static str {
+        match self {
+            Self::Local => "",
+            Self::All => "regions=all&",
+        }
+    }
+}
+
 /// Options for a read. The defaults are the cluster's.
 #[derive(Clone, Debug, Default)]
 pub struct ReadOptions {
@@ -309,12 +326,14 @@ impl Request {
         &self,
         connection: &mut Connection,
         layout: u64,
+        regions: Regions,
         limit: Duration,
     ) -> Result<Response, ConnectionError> {
         let timeout_ms = (limit - limit / 10).as_millis().max(1);
+        let regions = if self.key.is_some() && !self.is_strong { regions.query() } else { "" };
         let mut head = hyper::Request::builder()
             .method(&self.method)
-            .uri(format!("{}timeout_ms={timeout_ms}", self.target))
+            .uri(format!("{}{regions}timeout_ms={timeout_ms}", self.target))
             .header(ACCEPT, self.accept)
             .header(LAYOUT, layout)
             .header("x-request-id", &self.name);

@@ -73,7 +73,7 @@ pub struct MemberHealth {
     /// Its failure domain.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub zone: Option<String>,
-    /// Its share of all replicas in the newest layout, 0 to 100.
+    /// Its share of its region's replicas in the newest layout, 0 to 100.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub share_percent: Option<f64>,
     /// If it did not respond: the responding members that consider it alive.

@@ -15,6 +15,7 @@ pub struct LayoutResponse {
     /// A hash of the layout's content: 16 hexadecimal digits.
     pub hash: String,
     /// The nodes that own data.
+    #[cfg_attr(feature = "schema", schemars(with = "Vec<super::OwnerDetails>"))]
     pub owners: Vec<LayoutOwner>,
     /// The cluster version; absent if the node's release predates rolling upgrades.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -87,6 +88,18 @@ pub struct LayoutChanges<N: Ord = String, Z = String, S = String> {
     /// The layout version that the changes were planned for; required to apply them.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub base: Option<u64>,
+    /// Maps regions to their new names. No data moves.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub rename_region: BTreeMap<String, String>,
+    /// A region to add, with its live members.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub add_region: Option<String>,
+    /// The new home region, which gets the most Raft voters and the leader.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub home_region: Option<String>,
+    /// A region to remove, with all its owners.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub remove_region: Option<String>,
     /// The nodes to remove from the ring.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub remove: Vec<N>,
@@ -110,8 +123,21 @@ pub struct LayoutChanges<N: Ord = String, Z = String, S = String> {
 // A derive would require `Default` of the parameters.
 impl<N: Ord, Z, S> Default for LayoutChanges<N, Z, S> {
     fn default() -> Self {
-        let (replace, weight, zone, strategy) = Default::default();
-        Self { base: None, remove: Vec::new(), replace, weight, zone, strategy, replication: None }
+        let (base, rename_region, add_region, home_region, remove_region) = Default::default();
+        let (remove, replace, weight, zone, strategy, replication) = Default::default();
+        Self {
+            base,
+            rename_region,
+            add_region,
+            home_region,
+            remove_region,
+            remove,
+            replace,
+            weight,
+            zone,
+            strategy,
+            replication,
+        }
     }
 }
 
@@ -173,6 +199,9 @@ pub struct LayoutDetails {
     /// N, R and W of the newest layout; absent if the node's release cannot change them.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub replication: Option<LayoutReplication>,
+    /// The home region; absent if the node's release predates regions.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub home_region: Option<String>,
 }
 
 /// The data movement that layout changes would cause.

@@ -13,7 +13,7 @@ use super::crdt::{CrdtType, MergedValue};
 pub struct ReplicasResponse {
     /// The key's conflict resolution strategy: `siblings` or `lww`.
     pub strategy: String,
-    /// The owners that serve reads of the key, in order of preference.
+    /// The owners that serve reads of the key, in order of preference: those of the responding node's region first.
     pub replicas: Vec<Replica>,
 }
 

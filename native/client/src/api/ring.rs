@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-/// The hash ring of the newest layout, and the preference list of a key if one was given.
+/// The hash ring of the responding node's region in the newest layout, and the preference list of a key if one was given.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct RingResponse {

@@ -6,6 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use super::history::HistoryInterval;
 use super::raft::StrongMember;
+use super::regions::RegionStatus;
 
 /// The status of one node, and of the cluster as that node sees it.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
@@ -345,4 +346,10 @@ pub struct StatusDetails {
     /// Absent until the cluster version enables the index.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub key_index_percent: Option<f64>,
+    /// This node's region; absent if its release predates regions.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub region: Option<String>,
+    /// The regions of the layout, oldest first.
+    #[serde(default)]
+    pub regions: Vec<RegionStatus>,
 }

@@ -31,7 +31,8 @@ impl<T> WithWarnings<T> {
 pub struct NodeWarning {
     /// The node that reports it.
     pub node_id: String,
-    /// `foreign_seeds`, `duplicate_node`, `transfer_stalled` or `setting_not_applied`. Later releases may add codes.
+    /// `foreign_seeds`, `duplicate_node`, `transfer_stalled`, `region_lagging` or `setting_not_applied`. Later releases
+    /// may add codes.
     pub code: String,
     /// The cause and the remedy.
     pub message: String,
@@ -44,6 +45,8 @@ impl NodeWarning {
     pub const DUPLICATE_NODE: &str = "duplicate_node";
     /// A rebalancing, a hinted handoff or a Raft snapshot makes no progress.
     pub const TRANSFER_STALLED: &str = "transfer_stalled";
+    /// Another region has not confirmed writes for a long time.
+    pub const REGION_LAGGING: &str = "region_lagging";
     /// The cluster's layout overrides one of the node's settings.
     pub const SETTING_NOT_APPLIED: &str = "setting_not_applied";
 

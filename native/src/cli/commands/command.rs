@@ -41,6 +41,9 @@ pub enum ClientCommand {
         /// Read quorum: the number of replicas that must respond, or all [default: the cluster's]
         #[arg(long, value_name = "R", value_parser = parse_quorum)]
         r: Option<Quorum>,
+        /// Require a strict quorum in every region, not only in the node's own
+        #[arg(long)]
+        all_regions: bool,
         /// Connection options.
         #[command(flatten)]
         client: ClientArguments,
@@ -64,6 +67,9 @@ pub enum ClientCommand {
         /// Write quorum: the number of replicas that must store the write durably, or all [default: the cluster's]
         #[arg(long, value_name = "W", value_parser = parse_quorum)]
         w: Option<Quorum>,
+        /// Require a strict quorum in every region, not only in the node's own
+        #[arg(long)]
+        all_regions: bool,
         /// Connection options.
         #[command(flatten)]
         client: ClientArguments,
@@ -74,7 +80,7 @@ pub enum ClientCommand {
         #[arg(required_unless_present = "prefix")]
         key: Option<String>,
         /// Delete all eventual keys with this prefix instead of one key; an empty prefix matches all
-        #[arg(long, value_name = "P", conflicts_with_all = ["key", "context", "w"])]
+        #[arg(long, value_name = "P", conflicts_with_all = ["key", "context", "w", "all_regions"])]
         prefix: Option<String>,
         /// With --prefix: do not ask for confirmation
         #[arg(long, requires = "prefix")]
@@ -85,6 +91,9 @@ pub enum ClientCommand {
         /// Write quorum: the number of replicas that must store the delete durably, or all [default: the cluster's]
         #[arg(long, value_name = "W", value_parser = parse_quorum)]
         w: Option<Quorum>,
+        /// Require a strict quorum in every region, not only in the node's own
+        #[arg(long)]
+        all_regions: bool,
         /// Connection options.
         #[command(flatten)]
         client: ClientArguments,
@@ -197,11 +206,14 @@ impl ClientCommand {
 /// Runs a command, and writes its output to `out`.
 pub async fn run(command: ClientCommand, out: &mut impl io::Write) -> Result<(), ClientError> {
     match command {
-        ClientCommand::Get { key, raw, r, client } => keys::get(&client, key, raw, r, out).await?,
-        ClientCommand::Put { key, value, raw, ttl, context, w, client } => {
+        ClientCommand::Get { key, raw, r, all_regions, client } => {
+            keys::get(&client.in_regions(all_regions), key, raw, r, out).await?
+        }
+        ClientCommand::Put { key, value, raw, ttl, context, w, all_regions, client } => {
             let options = WriteOptions { context: context.map(Into::into), w, ..WriteOptions::default() };
             let ttl = ttl.map(|DurationSetting(ttl)| ttl);
-            keys::write(&client, &key, Some(keys::value_of(value, raw)?), ttl, options, out).await?;
+            keys::write(&client.in_regions(all_regions), &key, Some(keys::value_of(value, raw)?), ttl, options, out)
+                .await?;
         }
         ClientCommand::Crdt(command) => crdts::run(command, out).await?,
         ClientCommand::Keys { prefix, sorted, from, to, client } => {
@@ -216,9 +228,9 @@ pub async fn run(command: ClientCommand, out: &mut impl io::Write) -> Result<(),
         ClientCommand::Delete { prefix: Some(prefix), yes, client, .. } => {
             list::delete(&client, &prefix, yes, out).await?;
         }
-        ClientCommand::Delete { key, context, w, client, .. } => {
+        ClientCommand::Delete { key, context, w, all_regions, client, .. } => {
             let options = WriteOptions { context: context.map(Into::into), w, ..WriteOptions::default() };
-            keys::write(&client, &key.unwrap_or_default(), None, None, options, out).await?;
+            keys::write(&client.in_regions(all_regions), &key.unwrap_or_default(), None, None, options, out).await?;
         }
         ClientCommand::Health(arguments) => health::run(&arguments, out).await?,
         ClientCommand::Status { client } => status::run(&client, out).await?,

@@ -7,13 +7,13 @@ use bytes::Bytes;
 use clap::{Args, Subcommand};
 use hyper::Method;
 use quorate_client::api::{
-    ErrorBody, JoinRequest, JoinResponse, LayoutChanges, LayoutDetails, LayoutForceRequest, LayoutOwner,
-    LayoutProgress, LayoutReplication, LayoutRisk, LayoutVersionResponse, LeaveResponse, PlanDetails, PlanNode,
-    PlanResponse, PlanTransfer, ReplicationChange,
+    ErrorBody, JoinRequest, JoinResponse, LayoutChanges, LayoutDetails, LayoutForceRequest, LayoutOwner, LayoutOwners,
+    LayoutProgress, LayoutReplication, LayoutRisk, LayoutVersionResponse, LeaveResponse, OwnerDetails, PlanDetails,
+    PlanNode, PlanResponse, PlanTransfer, ReplicationChange,
 };
 use quorate_client::transport::{Call, Response};
 use quorate_core::config::Strategy;
-use quorate_core::id::NodeId;
+use quorate_core::id::{NodeId, Region};
 use serde::Serialize;
 use serde_json::json;
 
@@ -154,6 +154,18 @@ pub struct ChangeArguments {
     /// Set the number of replicas that must store a write
     #[arg(long, value_name = "W")]
     write_quorum: Option<u8>,
+    /// Add a region, with its live members; they copy every eventual key
+    #[arg(long, value_name = "REGION")]
+    add_region: Option<Region>,
+    /// Remove a region; its nodes hand off their data and exit
+    #[arg(long, value_name = "REGION")]
+    remove_region: Option<Region>,
+    /// Make a region the home region, which gets the most Raft voters and the leader
+    #[arg(long, value_name = "REGION")]
+    home_region: Option<Region>,
+    /// Rename a region; no data moves
+    #[arg(long, value_name = "OLD=NEW,..", value_delimiter = ',', value_parser = parse_pair)]
+    rename_region: Vec<(String, String)>,
 }
 
 impl ChangeArguments {
@@ -166,6 +178,9 @@ impl ChangeArguments {
         request.weight = self.weight.into_iter().collect();
         request.zone = self.zone.into_iter().collect();
         request.strategy = self.strategy.into_iter().map(|(prefix, name)| (prefix, name.as_str().into())).collect();
+        request.rename_region = self.rename_region.into_iter().collect();
+        [request.add_region, request.remove_region, request.home_region] =
+            [self.add_region, self.remove_region, self.home_region].map(|region| region.map(String::from));
         request.replication = ReplicationChange::new(self.replication_factor, self.read_quorum, self.write_quorum);
         request
     }
@@ -217,7 +232,9 @@ pub(super) async fn run(command: OwnershipCommand, out: &mut impl io::Write) -> 
 async fn run_layout(command: LayoutCommand, out: &mut impl io::Write) -> Result<(), ClientError> {
     match command {
         LayoutCommand::Show { client } => {
-            show(send(Call::get("/api/v1/layout"), &client).await?, &client, out, |layout| layout_text(layout, &client))
+            let response = send(Call::get("/api/v1/layout"), &client).await?;
+            let LayoutOwners { owners, .. } = parsed(&response)?;
+            show(response, &client, out, |layout| layout_text(layout, owners.clone(), &client))
         }
         LayoutCommand::Plan { changes, client } => {
             show(send(post("/api/v1/layout/plan", &changes.request(None)), &client).await?, &client, out, plan_text)
@@ -324,13 +341,20 @@ fn changed_text(LayoutVersionResponse { version, .. }: &LayoutVersionResponse) -
     format!("the layout is at version {version} now: run `quorate layout show` for the progress of rebalancing\n")
 }
 
-fn layout_text(LayoutDetails { layout, replication, .. }: &LayoutDetails, client: &ClientArguments) -> String {
+fn layout_text(details: &LayoutDetails, owners: Vec<OwnerDetails>, client: &ClientArguments) -> String {
+    let LayoutDetails { layout, replication, home_region, .. } = details;
     let LayoutProgress { slices, read, passed, .. } = layout.progress;
-    let row = |LayoutOwner { node_id, zone, weight, place, slices_synced }| {
-        vec![node_id, zone, weight.to_string(), place, format!("{slices_synced} of {slices}")]
+    // Scripts read the columns of a cluster without regions by position.
+    let has_regions = owners.iter().flat_map(|owner| &owner.region).any(|name| name != Region::default().as_str());
+    let row = |OwnerDetails { owner, region, .. }| {
+        let LayoutOwner { node_id, zone, weight, place, slices_synced } = owner;
+        let cells = [node_id, zone, weight.to_string(), place, format!("{slices_synced} of {slices}")];
+        cells.into_iter().chain(region.filter(|_| has_regions)).collect()
     };
-    let rows: Vec<_> = layout.owners.iter().cloned().map(row).collect();
-    let mut shown = table::render(&["NODE", "ZONE", "WEIGHT", "PLACE", "SYNCED"], &rows);
+    let rows: Vec<Vec<String>> = owners.into_iter().map(row).collect();
+    let head = ["NODE", "ZONE", "WEIGHT", "PLACE", "SYNCED", "REGION"];
+    let mut shown = table::render(&head[..head.len() - usize::from(!has_regions)], &rows);
+    shown.extend(home_region.as_ref().filter(|_| has_regions).map(|home| format!("home region: {home}\n")));
     let cluster_version = layout.level.map(|cluster_version| cluster_version.to_string()).unwrap_or_default();
     shown +=
         &format!("layout {} (epoch {}, hash {}), level {cluster_version}\n", layout.version, layout.epoch, layout.hash);

@@ -3,12 +3,14 @@
 
 use std::collections::BTreeMap;
 use std::io;
+use std::time::Duration;
 
 use quorate_client::api::{
     AffectedKeys, AffectedShare, ClusterHealthResponse, ClusterSummary, CollectionBlocker, NodeState, NodeWarning,
-    RebalancingStatus, ReplicationStatus, StatusDetails, StatusResponse, StrongKeysSummary, WithWarnings,
+    RebalancingStatus, RegionStatus, ReplicationStatus, StatusDetails, StatusResponse, StrongKeysSummary, WithWarnings,
 };
 use quorate_client::transport::Call;
+use quorate_core::id::Region;
 
 use super::ownership::waiting_text;
 use crate::cli::remote::arguments::ClientArguments;
@@ -44,7 +46,7 @@ pub(super) async fn health(client: &ClientArguments) -> Result<ClusterHealthResp
 }
 
 fn status_text(
-    StatusDetails { status, key_index_percent, .. }: StatusDetails,
+    StatusDetails { status, key_index_percent, region, regions, .. }: StatusDetails,
     health: Option<&ClusterHealthResponse>,
     warnings: Vec<NodeWarning>,
     client: &ClientArguments,
@@ -82,9 +84,29 @@ fn status_text(
     let blocker = status.collection.and_then(|collection| collection.held_up);
     let blocked = blocker.and_then(blocked_text).map(|text| ("collection", text));
     let warnings = warnings.into_iter().map(|warning| ("warning", warning.message));
-    let rows = rows.chain(strong).chain(rebalancing).chain(affected).chain(notes).chain(blocked).chain(warnings);
+    let regions = region_texts(region, &regions).into_iter().map(|text| ("region", text));
+    let rows = rows
+        .chain(regions)
+        .chain(strong)
+        .chain(rebalancing)
+        .chain(affected)
+        .chain(notes)
+        .chain(blocked)
+        .chain(warnings);
     let rows: Vec<_> = rows.map(|(name, value)| vec![name.into(), value]).collect();
     table::render(&["WHAT", "VALUE"], &rows)
+}
+
+/// Describes this node's region first, then the others. Returns nothing for a cluster that has never used regions.
+fn region_texts(own: Option<String>, regions: &[RegionStatus]) -> Vec<String> {
+    let Some(own) = own.filter(|own| regions.len() > 1 || own != Region::default().as_str()) else { return Vec::new() };
+    let owners = |region: &RegionStatus| format!("{} of {} owners alive", region.alive, region.owners);
+    let local = regions.iter().find(|region| region.name == own).map_or_else(|| "not in the layout".into(), owners);
+    let others = regions.iter().filter(|region| region.name != own).map(|region| {
+        let lag = Duration::from_millis(region.lag_ms).as_secs_f64();
+        format!("{}: {}, {} keys pending, lag {lag:.1} s", region.name, owners(region), region.pending_keys)
+    });
+    [format!("{own} (this node's): {local}")].into_iter().chain(others).collect()
 }
 
 /// Counts the members by state. Only the cluster's health can confirm that one is dead.

@@ -2,6 +2,7 @@
 //! impact on clients. At the end, every acknowledged write is read back to verify the guarantees.
 
 mod nodes;
+mod regions;
 mod report;
 mod ring;
 mod script;
@@ -22,12 +23,18 @@ const BROKEN: u8 = 1;
 /// The conventional exit code for Ctrl-C, used if the demo had not finished.
 const INTERRUPTED: u8 = 130;
 
+/// The names of the regions, the home region first.
+const REGIONS: [&str; 3] = ["eu", "us", "asia"];
+
 /// The arguments of `quorate demo`.
 #[derive(Args, Clone, Debug)]
 pub struct DemoArguments {
-    /// Initial number of nodes
-    #[arg(long, default_value_t = 5, value_parser = value_parser!(u16).range(3..=20))]
-    nodes: u16,
+    /// Initial number of nodes in each region [default: 5, or 3 with several regions]
+    #[arg(long, value_parser = value_parser!(u16).range(3..=20))]
+    nodes: Option<u16>,
+    /// Number of regions; with several, the demo adds them, kills one and restarts it
+    #[arg(long, default_value_t = 1, value_parser = value_parser!(u8).range(1..=3))]
+    regions: u8,
     /// First port on 127.0.0.1; each node, including the one that is added later, uses one for HTTP, and two of those
     /// after them for the Redis protocol
     #[arg(long, default_value_t = 8081, value_parser = value_parser!(u16).range(1..))]
@@ -38,6 +45,17 @@ pub struct DemoArguments {
     /// Keep the cluster running after the demo, until Ctrl-C
     #[arg(long)]
     keep: bool,
+}
+
+impl DemoArguments {
+    fn nodes(&self) -> u16 {
+        self.nodes.unwrap_or(if self.regions == 1 { 5 } else { 3 })
+    }
+
+    /// Returns the regions, or only `None` for a cluster that names none.
+    fn regions(&self) -> Vec<Option<&'static str>> {
+        REGIONS[..self.regions.into()].iter().map(|name| (self.regions > 1).then_some(*name)).collect()
+    }
 }
 
 /// An error that aborts the demo.
@@ -87,7 +105,8 @@ pub async fn run(arguments: &DemoArguments, out: &mut impl Write) -> Result<Exit
     // Sent when the terminal is closed.
     let mut hangup = signal(SignalKind::hangup())?;
     // The node that is added later needs ports too.
-    let mut demo = Demo::new(Nodes::new(arguments.port, arguments.nodes + 1)?, arguments);
+    let mut demo =
+        Demo::new(Nodes::new(arguments.port, arguments.nodes() * u16::from(arguments.regions) + 1)?, arguments);
     let script = async {
         demo.run(out).await?;
         if arguments.keep { demo.stay(out).await } else { Ok(()) }

@@ -24,8 +24,19 @@ pub(super) struct Node {
     pub(super) endpoint: Endpoint,
     /// Its Redis ports for strong and for eventual keys.
     pub(super) redis_ports: [u16; 2],
+    pub(super) region: Option<&'static str>,
+    /// Its place in the order of the first starts, from 0.
+    number: u16,
     log: PathBuf,
     process: Process,
+}
+
+/// The nodes of a region that were killed.
+pub(super) struct Killed {
+    region: &'static str,
+    numbers: Vec<u16>,
+    /// The number of nodes that still run.
+    pub(super) left: usize,
 }
 
 /// The running nodes, in start order.
@@ -65,6 +76,10 @@ impl Nodes {
         self.running.iter().map(|node| node.endpoint.clone()).collect()
     }
 
+    pub(super) fn endpoints_in(&self, region: Option<&str>) -> Vec<Endpoint> {
+        self.running.iter().filter(|node| node.region == region).map(|node| node.endpoint.clone()).collect()
+    }
+
     pub(super) fn names(&self) -> Vec<String> {
         self.running.iter().map(|node| node.name.clone()).collect()
     }
@@ -75,9 +90,14 @@ impl Nodes {
 
     /// Starts another node, with all running nodes as its seeds. The first node is its own seed and bootstraps the
     /// cluster.
-    pub(super) fn start(&mut self) -> Result<&Node, DemoError> {
-        let port = self.first_port + self.started;
-        let (name, address) = (format!("node-{}", self.started + 1), format!("127.0.0.1:{port}"));
+    pub(super) fn start(&mut self, region: Option<&'static str>) -> Result<&Node, DemoError> {
+        self.started += 1;
+        self.spawn(self.started - 1, region)
+    }
+
+    fn spawn(&mut self, number: u16, region: Option<&'static str>) -> Result<&Node, DemoError> {
+        let port = self.first_port + number;
+        let (name, address) = (format!("node-{}", number + 1), format!("127.0.0.1:{port}"));
         let mut seeds: Vec<String> = self.running.iter().map(|node| node.endpoint.0.to_string()).collect();
         if seeds.is_empty() {
             seeds.push(address.clone());
@@ -89,16 +109,26 @@ impl Nodes {
         command.args(redis_flags(redis_ports));
         // The user's environment must not configure these nodes.
         command.args(["--cluster", "demo", "--evict-after", "5s"]).env_clear();
+        command.args(region.map(|name| format!("--region={name}")));
         let process = Process::spawn_logged(&mut command, &log)?;
-        self.started += 1;
         let endpoint = Endpoint(Address::new(&address).expect("an address"));
-        self.running.push(Node { name, endpoint, redis_ports, log, process });
+        self.running.push(Node { name, endpoint, redis_ports, region, number, log, process });
         Ok(self.running.last().expect("just pushed"))
     }
 
     /// Kills a node with SIGKILL.
     pub(super) fn kill(&mut self, index: usize) -> String {
         self.running.remove(index).name
+    }
+
+    /// Kills all nodes of a region with SIGKILL.
+    pub(super) fn kill_region(&mut self, region: &'static str) -> Killed {
+        let numbers = self.running.extract_if(.., |node| node.region == Some(region)).map(|node| node.number).collect();
+        Killed { region, numbers, left: self.running.len() }
+    }
+
+    pub(super) fn restart(&mut self, Killed { region, numbers, .. }: Killed) -> Result<(), DemoError> {
+        numbers.into_iter().try_for_each(|number| self.spawn(number, Some(region)).map(drop))
     }
 
     /// Fails if a node has exited unexpectedly.

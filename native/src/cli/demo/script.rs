@@ -29,7 +29,7 @@ const REPLICAS: u16 = 3;
 /// The state of the demo.
 pub(super) struct Demo<'a> {
     pub(super) nodes: Nodes,
-    arguments: &'a DemoArguments,
+    pub(super) arguments: &'a DemoArguments,
     start: Instant,
     /// True if no guarantee was violated, or `None` until the demo has finished.
     pub(super) verdict: Option<bool>,
@@ -43,12 +43,12 @@ impl<'a> Demo<'a> {
     /// Runs all phases and the final check, and sets the verdict.
     pub(super) async fn run(&mut self, out: &mut impl Write) -> Result<(), DemoError> {
         let mut report = Report::default();
-        for _ in 0..self.arguments.nodes {
-            self.nodes.start()?;
+        for _ in 0..self.arguments.nodes() {
+            self.nodes.start(self.arguments.regions()[0])?;
         }
-        report.steps.push((format!("{} nodes formed a cluster", self.arguments.nodes), self.settle().await?));
+        report.steps.push((format!("{} nodes formed a cluster", self.arguments.nodes()), self.settle().await?));
         let page = self.nodes.endpoints()[0].0.to_string();
-        self.say(out, &format!("{} nodes formed a cluster: http://{page}/", self.arguments.nodes))?;
+        self.say(out, &format!("{} nodes formed a cluster: http://{page}/", self.arguments.nodes()))?;
         let (stock, statistics) = Load::fill("stock", self.nodes.endpoints(), FILLERS, self.arguments.keys).await;
         self.say(out, &format!("{} keys preloaded; starting {} clients", stock.len(), PACE.clients))?;
         report.phases.push(Phase { name: "preload".into(), statistics });
@@ -56,16 +56,26 @@ impl<'a> Demo<'a> {
         let load = Load::start("show", self.nodes.endpoints(), PACE);
         sleep(CALM).await;
         report.phases.push(Phase { name: "steady state".into(), statistics: load.take_statistics() });
-        self.kill_node(out, &load, &stock, &mut report).await?;
-        self.add_node(out, &load, &stock, &mut report).await?;
+        if self.arguments.regions > 1 {
+            self.run_regions(out, &load, &mut report).await?;
+        } else {
+            self.kill_node(out, &load, &stock, &mut report).await?;
+            self.add_node(out, &load, &stock, &mut report).await?;
+        }
         sleep(CALM).await;
         let (written, statistics) = load.stop().await;
         report.phases.push(Phase { name: "steady state again".into(), statistics });
 
         self.say(out, &format!("reading back all {} acknowledged writes", stock.len() + written.len()))?;
+        self.wait_for_all("the outboxes are empty", async |node| {
+            views::backlog(node).await.is_some_and(|(keys, _)| keys == 0)
+        })
+        .await?;
         for written in [&stock, &written] {
             report.acknowledged += written.len();
-            report.lost.extend(written.read_back(&self.nodes.endpoints()).await);
+            for region in self.arguments.regions() {
+                report.lost.extend(written.read_back(&self.nodes.endpoints_in(region)).await);
+            }
         }
         write!(out, "\n{}", report.text())?;
         out.flush()?;
@@ -92,7 +102,7 @@ impl<'a> Demo<'a> {
         self.say(out, &found)?;
         // Stop sending requests to the dead node.
         load.set_endpoints(self.nodes.endpoints());
-        if self.arguments.nodes > REPLICAS {
+        if self.arguments.nodes() > REPLICAS {
             self.settle().await?;
             let moved = ring::moved(&before, &self.ring().await?, keys.into_iter());
             let what = format!("{victim} evicted, every key has {REPLICAS} replicas again");
@@ -113,7 +123,7 @@ impl<'a> Demo<'a> {
     ) -> Result<(), DemoError> {
         let before = self.ring().await?;
         let keys: Vec<_> = stock.keys().chain(load.written().keys()).collect();
-        let newcomer = self.nodes.start()?.name.clone();
+        let newcomer = self.nodes.start(None)?.name.clone();
         self.say(out, &format!("{newcomer} started"))?;
         let took = self.settle().await?;
         load.set_endpoints(self.nodes.endpoints());
@@ -127,14 +137,14 @@ impl<'a> Demo<'a> {
     }
 
     /// Waits until exactly the running nodes own the ring, and all of them are synced.
-    async fn settle(&mut self) -> Result<Duration, DemoError> {
+    pub(super) async fn settle(&mut self) -> Result<Duration, DemoError> {
         let owners = self.nodes.names();
         let what = format!("{} own the ring", owners.join(", "));
         self.wait_for_all(&what, async |node| views::is_settled(node, &owners).await).await
     }
 
     /// Waits until a condition holds on every node, and returns the time taken.
-    async fn wait_for_all(
+    pub(super) async fn wait_for_all(
         &mut self,
         what: &str,
         is_true: impl AsyncFn(&Endpoint) -> bool,
@@ -174,6 +184,11 @@ impl<'a> Demo<'a> {
     pub(super) async fn stay(&mut self, out: &mut impl Write) -> Result<(), DemoError> {
         let page = self.nodes.endpoints()[0].0.to_string();
         writeln!(out, "\nThe cluster is running at http://{page}/   Ctrl-C stops it and deletes its data.")?;
+        for region in self.arguments.regions().into_iter().flatten() {
+            let endpoints: Vec<_> =
+                self.nodes.endpoints_in(Some(region)).into_iter().map(|it| it.0.to_string()).collect();
+            writeln!(out, "Region {region}: --endpoint {}", endpoints.join(","))?;
+        }
         let [strong, eventual] = self.nodes.running()[0].redis_ports;
         writeln!(
             out,
@@ -187,7 +202,7 @@ impl<'a> Demo<'a> {
         }
     }
 
-    fn say(&self, out: &mut impl Write, what: &str) -> Result<(), DemoError> {
+    pub(super) fn say(&self, out: &mut impl Write, what: &str) -> Result<(), DemoError> {
         writeln!(out, "{:6.1} s  {what}", self.start.elapsed().as_secs_f64())?;
         Ok(out.flush()?)
     }

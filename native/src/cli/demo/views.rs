@@ -3,9 +3,11 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use quorate_client::api::{GossipMembersResponse, LayoutResponse, ReadinessResponse};
+use hyper::Method;
+use quorate_client::api::{GossipMembersResponse, LayoutResponse, ReadinessResponse, StatusDetails};
 use quorate_client::transport::Call;
 use serde::de::DeserializeOwned;
+use serde_json::json;
 use tokio::time::timeout;
 
 use crate::server::config::Endpoint;
@@ -34,6 +36,37 @@ fn is_settled_layout(layout: &LayoutResponse, owners: &[String]) -> bool {
         && owners.iter().all(|owner| progress.synced.get(owner) == Some(&progress.slices))
         && progress.passed == progress.slices
         && layout.active_versions == [layout.version]
+}
+
+async fn status(endpoint: &Endpoint) -> Option<StatusDetails> {
+    get_json(endpoint, "/api/v1/status").await
+}
+
+/// Returns true if a node sees exactly this many members alive, and suspects none.
+pub(super) async fn has_alive(endpoint: &Endpoint, count: usize) -> bool {
+    let cluster = status(endpoint).await.map(|details| details.status.cluster);
+    cluster.is_some_and(|cluster| usize::try_from(cluster.alive) == Ok(count) && cluster.suspected == 0)
+}
+
+/// Returns the number of keys that other regions have yet to confirm to a node, and the age of the oldest.
+pub(super) async fn backlog(endpoint: &Endpoint) -> Option<(u64, Duration)> {
+    let regions = status(endpoint).await?.regions;
+    let lag_ms = regions.iter().map(|region| region.lag_ms).max()?;
+    Some((regions.iter().map(|region| region.pending_keys).sum(), Duration::from_millis(lag_ms)))
+}
+
+/// Adds a region. Returns true if the layout has it already.
+pub(super) async fn add_region(endpoint: &Endpoint, name: &str) -> bool {
+    let Some(StatusDetails { status, regions, .. }) = status(endpoint).await else { return false };
+    let is_added = regions.iter().any(|region| region.name == name);
+    if !is_added {
+        let body = json!({ "base": status.ring.layout_version, "add_region": name }).to_string().into();
+        let headers = vec![("content-type", "application/json".to_owned())];
+        let call = Call { method: Method::POST, headers, body, ..Call::get("/api/v1/layout/apply") };
+        // The next check shows the outcome.
+        let _ = timeout(REQUEST_TIMEOUT, call.send(endpoint, None)).await;
+    }
+    is_added
 }
 
 /// Returns true if a node has declared `member` dead.

@@ -43,6 +43,8 @@ pub struct ClientArguments {
     preferred: Arc<AtomicUsize>,
     #[arg(skip)]
     pin: Arc<OnceLock<ClusterPin>>,
+    #[arg(skip)]
+    needs_all_regions: bool,
 }
 
 /// One value of `--endpoint`.
@@ -102,6 +104,11 @@ impl ClientArguments {
         self.endpoint.truncate(1);
         self.endpoint.iter_mut().for_each(|list| list.endpoints.truncate(1));
         self
+    }
+
+    /// Makes requests for eventual keys need a quorum in every region, if `all` is true.
+    pub(crate) fn in_regions(self, all: bool) -> Self {
+        Self { needs_all_regions: all, ..self }
     }
 
     /// Tries the endpoints until one succeeds. The attempt must have no side effects.
@@ -168,7 +175,7 @@ impl ClientArguments {
                 _ => error.into(),
             },
         )?;
-        Ok(client.probing_watches())
+        Ok(if self.needs_all_regions { client.in_all_regions() } else { client }.probing_watches())
     }
 
     fn unreachable(&self, reason: &str) -> ClientError {

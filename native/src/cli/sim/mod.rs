@@ -25,7 +25,7 @@ use std::time::{Duration, Instant};
 use clap::Args;
 use quorate_core::config::Config;
 #[cfg(feature = "planted")]
-use quorate_core::planted::PlantedBug;
+use quorate_core::planted::{PlantedBug, RegionBug};
 use quorate_core::sim::soak::Soak;
 use quorate_core::sim::{Mode, Schedule, Verdict, model, slow_links};
 
@@ -108,7 +108,7 @@ pub struct SimArguments {
     /// Enable a planted bug
     #[cfg(feature = "planted")]
     #[arg(long, value_name = "NAME", value_parser = planted_bug)]
-    bug: Option<PlantedBug>,
+    bug: Option<Bug>,
 }
 
 /// An error that prevents a run or its report.
@@ -131,9 +131,19 @@ pub(crate) enum SimError {
 }
 
 #[cfg(feature = "planted")]
-fn planted_bug(text: &str) -> Result<PlantedBug, String> {
-    let names = || PlantedBug::ALL.iter().map(summary::name).collect::<Vec<_>>().join(", ");
-    PlantedBug::ALL.into_iter().find(|bug| summary::name(bug) == text).ok_or_else(|| format!("choose from {}", names()))
+#[derive(Clone, Copy, Debug, serde::Serialize)]
+#[serde(untagged)]
+enum Bug {
+    Anywhere(PlantedBug),
+    InRegions(RegionBug),
+}
+
+#[cfg(feature = "planted")]
+fn planted_bug(text: &str) -> Result<Bug, String> {
+    let all =
+        || PlantedBug::ALL.map(Bug::Anywhere).into_iter().chain(RegionBug::ALL.iter().copied().map(Bug::InRegions));
+    let names = || all().map(|bug| summary::name(&bug)).collect::<Vec<_>>().join(", ");
+    all().find(|bug| summary::name(bug) == text).ok_or_else(|| format!("choose from {}", names()))
 }
 
 /// Runs the command. Results go to `out`, and progress to standard error.
@@ -196,7 +206,11 @@ impl SimArguments {
 
     #[cfg(feature = "planted")]
     fn with_bug(&self, mut schedule: Schedule) -> Schedule {
-        schedule.setting.planted = self.bug.or(schedule.setting.planted);
+        match self.bug {
+            Some(Bug::Anywhere(bug)) => schedule.setting.planted = Some(bug),
+            Some(Bug::InRegions(bug)) => schedule.plant(bug),
+            None => {}
+        }
         schedule
     }
 

@@ -11,7 +11,7 @@ mod variables;
 
 pub use cache_size::CacheSize;
 pub use live::{Running, Sources};
-pub use options::{LogFormat, Options, StorageKind};
+pub use options::{LogFormat, Options, PeerCompression, StorageKind};
 pub use pages::PageRights;
 pub(crate) use settings::{REDIS_EVENTUAL_PORT_TAG, REDIS_PORT_TAG, is_self};
 pub use settings::{Settings, SettingsError, TlsFiles, connection_threads};

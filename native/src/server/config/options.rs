@@ -6,7 +6,7 @@ use std::path::PathBuf;
 
 use clap::{Args, ValueEnum};
 use quorate_core::config::{Placement, Strategy};
-use quorate_core::id::{ClusterName, NodeId, Zone};
+use quorate_core::id::{ClusterName, NodeId, Region, Zone};
 
 use super::units::{
     DiscoveryService, Durability, DurationSetting, Endpoint, Origin, Size, Timeout, parse_bool, parse_endpoint,
@@ -34,6 +34,18 @@ impl StorageKind {
             Self::Memory => "memory",
         }
     }
+}
+
+/// The peers whose traffic is compressed.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ValueEnum)]
+pub enum PeerCompression {
+    /// Those in other regions.
+    #[default]
+    Regions,
+    /// All.
+    All,
+    /// None.
+    Off,
 }
 
 /// The format of log lines.
@@ -109,6 +121,15 @@ pub struct Options {
     /// lost). Repeatable, and the longest prefix applies; the same on every node [default: =siblings]
     #[arg(long, value_name = "PREFIX=STRATEGY,..", value_delimiter = ',', value_parser = parse_strategy)]
     pub strategy: Option<Vec<(String, Strategy)>>,
+    /// Region of this node, such as its datacenter. Each region has a ring and stores every eventual key; nodes of a new
+    /// one wait for `layout apply --add-region` [default: default]
+    #[arg(long, value_name = "NAME")]
+    pub region: Option<Region>,
+
+    /// Peers whose traffic is compressed with LZ4 [default: regions]
+    #[arg(long, value_enum, ignore_case = true)]
+    pub peer_compression: Option<PeerCompression>,
+
     /// Failure domain; a key's replicas are placed in distinct zones where possible [default: default]
     #[arg(long)]
     pub zone: Option<Zone>,
@@ -216,6 +237,7 @@ impl Options {
             ("durability", self.durability.is_some(), in_memory),
             ("cache-size", self.cache_size.is_some(), in_memory),
             ("peer-secret-file", self.peer_secret_file.is_some(), standalone),
+            ("peer-compression", self.peer_compression.is_some(), standalone),
             ("initial-nodes", self.initial_nodes.is_some(), (unseeded, "without --seed-node or --discovery-service")),
             ("discovery-service", self.discovery_service.is_some(), (unseeded, "with BOOTSTRAP or an empty seed list")),
             ("insecure", self.insecure == Some(true), (self.tokens_file.is_some(), "with --tokens-file")),
@@ -251,5 +273,5 @@ every_option! {
     probe_interval, probe_timeout, suspicion_multiplier, evict_after, stay_when_left, durability, storage, shards,
     hints_max, max_value_size, client_memory, tls_cert, tls_key, tls_ca, tokens_file, peer_secret_file, insecure,
     allow_origin, dashboard_write, log_format, log_file, audit_log, redis_port, redis_eventual_port, cache_size,
-    redis_standby_offset,
+    redis_standby_offset, region, peer_compression,
 }

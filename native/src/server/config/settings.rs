@@ -8,11 +8,12 @@ use std::path::PathBuf;
 use nix::ifaddrs::{InterfaceAddressIterator, getifaddrs};
 use nix::sys::socket::SockaddrStorage;
 use quorate_core::config::{ClusterConfig, Config, ConfigError, Repair, Replication, Strategies, Timing, Trace};
-use quorate_core::id::{Address, NodeId};
+use quorate_core::id::{Address, NodeId, Region};
 use quorate_core::limits;
+use quorate_core::membership::Member;
 
 use super::CacheSize;
-use super::options::{LogFormat, Options, StorageKind};
+use super::options::{LogFormat, Options, PeerCompression, StorageKind};
 use super::pages::PageRights;
 use super::units::{DiscoveryService, Durability, Origin, Timeout};
 use crate::server::limits::{CLIENT_MEMORY_DEFAULT, CLIENT_MEMORY_MIN, Shares};
@@ -57,6 +58,8 @@ pub struct Settings {
     pub stay_when_left: bool,
     /// False for a standalone node without peers.
     pub gossip: bool,
+    /// The peers whose traffic is compressed.
+    pub peer_compression: PeerCompression,
     /// The storage engine.
     pub storage: StorageKind,
     /// The point at which a write is acknowledged.
@@ -143,6 +146,9 @@ pub enum SettingsError {
         limits::TAG_BYTES_MAX
     )]
     Tags,
+    /// The tag of the region was given directly.
+    #[error("the tag {} is reserved: use --region", Member::REGION_TAG)]
+    RegionTag,
     /// Seeds were given to a standalone node.
     #[error("--gossip false runs a standalone node: remove either it or --seed-node and --discovery-service")]
     SeedsWithoutGossip,
@@ -194,6 +200,7 @@ impl Settings {
         let seeds = others.chain(discovery.iter().map(|service| service.address().clone())).collect();
         Ok(Self {
             data_dir: options.data_dir.clone().unwrap_or_else(|| PathBuf::from("data").join(node_id.as_str())),
+            peer_compression: options.peer_compression.unwrap_or_default(),
             storage: options.storage.unwrap_or(StorageKind::Lsm),
             durability: options.durability.unwrap_or(Durability::Sync),
             shards: options.shards.unwrap_or_else(|| u8::try_from(cores().div_ceil(2)).expect("at most 32")),
@@ -274,8 +281,25 @@ fn tls_files(options: &Options, gossip: bool) -> Result<Option<TlsFiles>, Settin
     Ok(Some(TlsFiles { certificate, key, authority: tls_ca, service }))
 }
 
+fn tags(options: &Options) -> Result<BTreeMap<String, String>, SettingsError> {
+    let ports = [(REDIS_PORT_TAG, options.redis_port), (REDIS_EVENTUAL_PORT_TAG, options.redis_eventual_port)];
+    let ports = ports.into_iter().filter_map(|(name, port)| Some((name.to_owned(), port?.to_string())));
+    // An operator's tag takes precedence: clients may reach the port under another number.
+    let mut tags: BTreeMap<_, _> = ports.chain(options.tag.clone().unwrap_or_default()).collect();
+    if tags.contains_key(Member::REGION_TAG) {
+        return Err(SettingsError::RegionTag);
+    }
+    let region = options.region.as_ref().filter(|region| **region != Region::default());
+    tags.extend(region.map(|region| (Member::REGION_TAG.into(), region.to_string())));
+    let too_long = |text: &String| text.len() > limits::TAG_BYTES_MAX;
+    if tags.len() > limits::TAGS_MAX || tags.iter().any(|(name, value)| too_long(name) || too_long(value)) {
+        return Err(SettingsError::Tags);
+    }
+    Ok(tags)
+}
+
 fn core_config(options: Options) -> Result<Config, SettingsError> {
-    let default = Config::default();
+    let (default, tags) = (Config::default(), tags(&options)?);
     let defaults = default.cluster.replication;
     let n = options.replication_factor.unwrap_or_else(|| defaults.n.get());
     let r = options.read_quorum.unwrap_or_else(|| defaults.r.get().min(n));
@@ -298,14 +322,6 @@ fn core_config(options: Options) -> Result<Config, SettingsError> {
         ..defaults
     };
     timing.validate()?;
-    let ports = [(REDIS_PORT_TAG, options.redis_port), (REDIS_EVENTUAL_PORT_TAG, options.redis_eventual_port)];
-    let ports = ports.into_iter().filter_map(|(name, port)| Some((name.to_owned(), port?.to_string())));
-    // An operator's tag takes precedence: clients may reach the port under another number.
-    let tags: BTreeMap<_, _> = ports.chain(options.tag.unwrap_or_default()).collect();
-    let too_long = |text: &String| text.len() > limits::TAG_BYTES_MAX;
-    if tags.len() > limits::TAGS_MAX || tags.iter().any(|(name, value)| too_long(name) || too_long(value)) {
-        return Err(SettingsError::Tags);
-    }
     let value_bytes_max = options.max_value_size.map_or(default.value_bytes_max, |size| size.0);
     if value_bytes_max == 0 || value_bytes_max > limits::VALUE_BYTES_MAX {
         return Err(SettingsError::ValueSize { given: value_bytes_max });

@@ -2,6 +2,7 @@
 //! take them from here, so they agree.
 
 pub(crate) mod quorum;
+pub(crate) mod regions;
 pub(crate) mod roster;
 mod settings;
 
@@ -52,11 +53,13 @@ pub(crate) async fn indexed_ppm(runtime: &Runtime) -> Result<Option<u64>, NoResp
 /// Returns the conditions that need an operator. `given` has the options that were set explicitly.
 pub(crate) async fn warnings(runtime: &Runtime, given: Arc<Options>) -> Result<Vec<NodeWarning>, NoResponse> {
     let stalled_for = transfer_stalled_for(runtime).await?;
+    let lagging = regions::describe_lag(&regions::statuses(runtime).await?);
     let collect = move |node: &Node<Store>| {
         let faults = [
             (NodeWarning::DUPLICATE_NODE, node.duplicate_warning()),
             (NodeWarning::FOREIGN_SEEDS, node.foreign_seeds_warning()),
             (NodeWarning::TRANSFER_STALLED, describe_stall(stalled_for)),
+            (NodeWarning::REGION_LAGGING, lagging),
         ];
         let settings = settings::not_applied(node, &given).map(|message| (NodeWarning::SETTING_NOT_APPLIED, message));
         let all = faults.into_iter().chain(settings);

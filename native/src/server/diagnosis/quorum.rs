@@ -1,9 +1,10 @@
-//! Whether enough owners are alive for the default quorums.
+//! Whether enough owners of this node's region are alive for the default quorums.
 
 use quorate_core::hash::Slice;
 use quorate_core::id::NodeId;
 use quorate_core::layout::Active;
 use quorate_core::node::Node;
+use quorate_core::ring::Owner;
 
 use crate::server::storage::Store;
 
@@ -15,10 +16,11 @@ pub(crate) fn missing(node: &Node<Store>) -> Option<String> {
         |owner: &&NodeId| node.membership().member(owner).is_some_and(|known| known.member.state.is_present());
     let of_layout = |active: &Active| {
         // Owners of the newest layout can act as fallback nodes.
-        let former = active.layout.owners().filter(|owner| !rings.layout().is_owner(owner));
-        let live = rings.layout().owners().chain(former).filter(is_live).count();
+        let is_local = |owner: &&Owner| rings.ring().owners().iter().any(|local| local.node == owner.node);
+        let former = active.ring.owners().iter().filter(|owner| active.id != rings.id && !is_local(owner));
+        let live = rings.ring().owners().iter().chain(former).map(|owner| &owner.node).filter(is_live).count();
         let replication = active.replication();
-        let needed = usize::from(replication.r.max(replication.w).get()).min(active.layout.len());
+        let needed = usize::from(replication.r.max(replication.w).get()).min(active.ring.owners().len());
         (live < needed).then(|| format!("only {live} of the owners are reachable, a quorum needs {needed}"))
     };
     let layouts = Slice::all().map(|slice| rings.writing(slice)).max_by_key(|layouts| layouts.len())?;

@@ -6,7 +6,7 @@ use std::fmt::Display;
 use std::num::NonZeroU8;
 
 use quorate_core::config::{Replication, Strategies};
-use quorate_core::id::NodeId;
+use quorate_core::id::{NodeId, Region};
 use quorate_core::node::Node;
 
 use crate::server::config::Options;
@@ -16,7 +16,7 @@ const NOT_STANDALONE: &str = "--gossip false cuts this node off from the other o
                               setting, and run `quorate leave` before you use the node on its own";
 
 /// Describes each given option that is not in effect, with the command that applies it.
-pub(super) fn not_applied(node: &Node<Store>, given: &Options) -> [Option<String>; 7] {
+pub(super) fn not_applied(node: &Node<Store>, given: &Options) -> [Option<String>; 8] {
     let (id, layout) = (node.id(), node.rings().layout());
     let Some(role) = layout.role(id) else { return Default::default() };
     let strategies = given.strategy.clone().and_then(|entries| Strategies::new(entries).ok());
@@ -33,11 +33,22 @@ pub(super) fn not_applied(node: &Node<Store>, given: &Options) -> [Option<String
         of_cluster("replication-factor", given.replication_factor, n),
         of_cluster("read-quorum", given.read_quorum, r),
         of_cluster("write-quorum", given.write_quorum, w),
+        given.region.as_ref().zip(layout.region_of(id)).and_then(|(given, actual)| of_region(given, &actual)),
         given.zone.as_ref().and_then(|zone| of_owner("zone", id, zone, &role.zone)),
         given.weight.and_then(|weight| of_owner("weight", id, &weight, &role.weight.get())),
         strategies.zip(layout.strategies()).and_then(|(given, actual)| of_strategies(&given, actual)),
         (given.gossip == Some(false) && layout.len() > 1).then(|| NOT_STANDALONE.into()),
     ]
+}
+
+fn of_region(given: &Region, actual: &Region) -> Option<String> {
+    (given != actual).then(|| {
+        format!(
+            "--region {given} is not in effect, because the layout has this node in {actual}. Correct the setting, or \
+             run `quorate layout apply --rename-region {actual}={given}`. To move a node to another region, remove it \
+             first"
+        )
+    })
 }
 
 fn of_owner<T: Display + PartialEq>(flag: &str, node: &NodeId, given: &T, actual: &T) -> Option<String> {

@@ -35,6 +35,8 @@ const W: Parameter =
     Parameter("w", Kind::Quorum, "write quorum: replicas that must store the write; defaults to the cluster's W");
 const PW: Parameter = Parameter("pw", Kind::Quorum, "primary write quorum: owners that must store the write");
 const SLOPPY: Parameter = Parameter("sloppy", Kind::Flag, "false: strict quorum, which excludes fallback nodes");
+const REGIONS: Parameter =
+    Parameter("regions", Kind::Text, "all: a strict quorum in every region; defaults to local, this node's region");
 const CONTEXT: Parameter =
     Parameter("X-Quorate-Context", Kind::Text, "causal context from a read; the write replaces the values it covers");
 const IDEMPOTENCY: Parameter = Parameter(
@@ -47,12 +49,13 @@ const TTL: Parameter = Parameter("ttl_s", Kind::Whole, "TTL in seconds; by defau
 const TTL_UNIT: Parameter =
     Parameter("ttl_unit", Kind::Text, "ms: every ttl_s in the request is in milliseconds; defaults to s");
 
-const READ: &[Parameter] = &[R, PR, SLOPPY, TIMEOUT];
-const PUT: &[Parameter] = &[W, PW, SLOPPY, TIMEOUT, TTL, CONTEXT, IDEMPOTENCY];
+const READ: &[Parameter] = &[R, PR, SLOPPY, REGIONS, TIMEOUT];
+const PUT: &[Parameter] = &[W, PW, SLOPPY, REGIONS, TIMEOUT, TTL, CONTEXT, IDEMPOTENCY];
 const CHANGE: &[Parameter] = &[
     W,
     PW,
     SLOPPY,
+    REGIONS,
     TIMEOUT,
     Parameter("ttl_s", Kind::Whole, "the key's new TTL in seconds; by default the TTL is kept"),
     Parameter(
@@ -61,9 +64,17 @@ const CHANGE: &[Parameter] = &[
         "a retry with the same key is not applied if its quorum saw the first attempt",
     ),
 ];
-const WRITE: &[Parameter] = &[W, PW, SLOPPY, TIMEOUT, CONTEXT, IDEMPOTENCY];
-const DELETE_BY_KEY: &[Parameter] =
-    &[Parameter("key", Kind::Text, "the key, unless it is in the body"), W, PW, SLOPPY, TIMEOUT, CONTEXT, IDEMPOTENCY];
+const WRITE: &[Parameter] = &[W, PW, SLOPPY, REGIONS, TIMEOUT, CONTEXT, IDEMPOTENCY];
+const DELETE_BY_KEY: &[Parameter] = &[
+    Parameter("key", Kind::Text, "the key, unless it is in the body"),
+    W,
+    PW,
+    SLOPPY,
+    REGIONS,
+    TIMEOUT,
+    CONTEXT,
+    IDEMPOTENCY,
+];
 
 const IF_MATCH: Parameter =
     Parameter("If-Match", Kind::Text, "the key's expected revision (its ETag); * if it must exist, 0 if it must not");
@@ -87,7 +98,7 @@ const STRONG_DELETE: &[Parameter] = &[TIMEOUT, IF_MATCH, IF_NONE_MATCH, IDEMPOTE
 const OWN_KEYS: &str = "only keys under the token's prefixes";
 const OWN_PREFIX: &str = "only with a prefix that the token allows";
 
-const BATCH: &[Parameter] = &[R, PR, W, PW, SLOPPY, TIMEOUT, IDEMPOTENCY, TTL_UNIT];
+const BATCH: &[Parameter] = &[R, PR, W, PW, SLOPPY, REGIONS, TIMEOUT, IDEMPOTENCY, TTL_UNIT];
 
 const NEXT_CONTEXT: Parameter = Parameter("X-Quorate-Context", Kind::Text, "the causal context for the next write");
 const LAYOUT: Parameter =
@@ -170,7 +181,7 @@ pub(crate) const ROUTES: &[Route] = &[
     posts("/kv/set", Access::Write, || post(kv::set), "Write the eventual key given in the body.")
         .eventual_write::<api::KvSetRequest<'_>>(PUT),
     reads("/kv/get", Access::Read, || get(kv::get), "Read the eventual key given in the query.")
-        .eventual_read(&[KEY, R, PR, SLOPPY, TIMEOUT]),
+        .eventual_read(&[KEY, R, PR, SLOPPY, REGIONS, TIMEOUT]),
     posts("/kv/delete", Access::Write, || post(kv::delete), "Delete the eventual key given in the query or body.")
         .eventual_write::<api::KvDeleteRequest>(DELETE_BY_KEY),
     deletes("/kv/delete", Access::Write, || delete(kv::delete), "Delete the eventual key given in the query or body.")
@@ -325,7 +336,7 @@ pub(crate) const ROUTES: &[Route] = &[
         || get(health::gathered),
         "Get the health of every member, and where their views of the cluster disagree.",
     )
-    .returns::<api::WithWarnings<api::ClusterHealthResponse>>(),
+    .returns::<api::WithWarnings<api::HealthDetails>>(),
     reads(
         "/api/v1/cluster/history",
         Access::Read,

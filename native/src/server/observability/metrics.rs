@@ -198,6 +198,8 @@ pub(crate) struct DiagnosisGauges {
     pub(crate) foreign_seeds: IntGauge,
     pub(crate) transfer_stalled: IntGauge,
     pub(crate) key_index: Gauge,
+    pub(crate) region_pending: IntGaugeVec,
+    pub(crate) region_lag: GaugeVec,
     pub(crate) audit_buffered: IntGauge,
     pub(crate) audit_lost: IntCounter,
 }
@@ -537,6 +539,16 @@ impl DiagnosisGauges {
             key_index: names.ratio(
                 "key_index_ratio",
                 "Share of this node's store that is in the key index; 0 until the cluster version enables it.",
+            ),
+            region_pending: names.gauges(
+                "region_pending_keys",
+                "Keys with writes on this node that a region has yet to confirm; 0 for its own.",
+                "region",
+            ),
+            region_lag: names.ratios(
+                "region_lag_seconds",
+                "Age of the oldest write on this node that a region has yet to confirm.",
+                "region",
             ),
             transfer_stalled: names.gauge(
                 "transfer_stalled_seconds",

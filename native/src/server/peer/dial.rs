@@ -165,7 +165,7 @@ impl<R: Receive> Dialer<R> {
         tokio::spawn(connection.with_upgrades());
         let request = Request::get(handshake::PATH).header(HOST, self.address.as_str()).body(Body::empty());
         let mut request = request.expect("an address of visible ASCII makes a header");
-        request.headers_mut().extend(handshake::offer(self.shared.credentials.are_required(), cluster));
+        request.headers_mut().extend(self.shared.offer(cluster));
         let response = sender.send_request(request).await?;
         if response.status() != StatusCode::SWITCHING_PROTOCOLS {
             return Err(ConnectError::NotUpgraded(response.status()));

@@ -8,6 +8,8 @@ use bytes::{Buf as _, Bytes};
 use tokio::io::{AsyncBufReadExt as _, AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _, BufReader};
 use tokio::time::timeout;
 
+use super::compression::{History, PACKED_BYTES_MAX};
+
 /// The read timeout, after which the peer is presumed gone and the connection is closed.
 pub(super) const READ_TIMEOUT: Duration = Duration::from_secs(20);
 /// The interval between keepalives on an idle connection.
@@ -146,25 +148,31 @@ pub(super) struct Writer<W> {
     to: W,
     /// Buffered small frames.
     gathered: Vec<u8>,
+    /// True if the next frames are compressed. Change it only after a flush.
+    pub(super) compresses: bool,
+    history: History,
 }
 
 impl<W: AsyncWrite + Unpin> Writer<W> {
-    pub(super) const fn new(to: W) -> Self {
-        Self { to, gathered: Vec::new() }
+    pub(super) fn new(to: W) -> Self {
+        Self { to, gathered: Vec::new(), compresses: false, history: History::default() }
     }
 
     /// Writes a frame, which may stay buffered until the next flush.
     pub(super) async fn write(&mut self, frame: &[u8]) -> io::Result<()> {
-        self.gathered.extend_from_slice(&length_of(frame));
-        if frame.len() < LARGE_BYTES {
-            self.gathered.extend_from_slice(frame);
-            if self.gathered.len() + LARGE_BYTES <= GATHERED_BYTES {
-                return Ok(());
+        let gathered_max = if self.compresses { PACKED_BYTES_MAX - 2 * GATHERED_BYTES } else { LARGE_BYTES };
+        if frame.len() >= gathered_max {
+            if self.compresses {
+                self.write_gathered().await?;
             }
+            self.gathered.extend_from_slice(&length_of(frame));
+            self.write_plain().await?;
+            return write_all(&mut self.to, frame).await;
         }
-        self.write_gathered().await?;
-        if frame.len() >= LARGE_BYTES {
-            write_all(&mut self.to, frame).await?;
+        self.gathered.extend_from_slice(&length_of(frame));
+        self.gathered.extend_from_slice(frame);
+        if self.gathered.len() + LARGE_BYTES > GATHERED_BYTES {
+            self.write_gathered().await?;
         }
         Ok(())
     }
@@ -181,8 +189,20 @@ impl<W: AsyncWrite + Unpin> Writer<W> {
     }
 
     async fn write_gathered(&mut self) -> io::Result<()> {
+        // A keepalive must keep its size, which exempts it from acknowledgement.
+        if self.compresses && self.gathered.len() > size_of::<u32>() {
+            let packed = self.history.pack(&self.gathered);
+            self.gathered.clear();
+            self.gathered.extend_from_slice(&length_of(&packed));
+            self.gathered.extend_from_slice(&packed);
+        }
+        self.write_plain().await
+    }
+
+    async fn write_plain(&mut self) -> io::Result<()> {
         write_all(&mut self.to, &self.gathered).await?;
         self.gathered.clear();
+        self.gathered.shrink_to(2 * GATHERED_BYTES);
         Ok(())
     }
 }

@@ -26,6 +26,9 @@ pub(super) const ACKS: HeaderName = HeaderName::from_static("quorate-acks");
 pub(super) const AUTHENTICATE: HeaderName = HeaderName::from_static("quorate-authenticate");
 /// The header with a side's cluster ID, if it has one. Earlier releases omit it.
 const CLUSTER: HeaderName = HeaderName::from_static("quorate-peer-cluster");
+/// The header by which a side accepts compressed frames.
+const COMPRESSION: HeaderName = HeaderName::from_static("quorate-compression");
+const LZ4: &str = "lz4";
 /// The HTTP path at which peer connections are upgraded.
 pub const PATH: &str = "/internal/peer";
 /// The maximum size of a handshake frame, in bytes.
@@ -66,6 +69,11 @@ impl Lane {
         !matches!(self, Self::Membership | Self::Raft)
     }
 
+    /// Returns true if the lane carries values, and so may be compressed.
+    pub(super) const fn has_values(self) -> bool {
+        matches!(self, Self::Data | Self::Log | Self::Strong)
+    }
+
     /// Returns the maximum frame size, in bytes.
     pub(super) const fn frame_bytes_max(self) -> u32 {
         match self {
@@ -95,6 +103,7 @@ pub(super) struct Offer {
     pub(super) cluster: Option<ClusterId>,
     /// True if the handshake includes the proofs of both sides' credentials.
     pub(super) authenticates: bool,
+    pub(super) accepts_lz4: bool,
 }
 
 impl Offer {
@@ -109,7 +118,8 @@ impl Offer {
             Some(_) => Acking::Prompt,
         };
         let cluster = headers.get(CLUSTER).and_then(|value| u128::from_str_radix(value.to_str().ok()?, 16).ok());
-        Self { max_cluster_version, acking, cluster: cluster.map(ClusterId), authenticates }
+        let accepts_lz4 = headers.get(COMPRESSION).is_some_and(|value| value == LZ4);
+        Self { max_cluster_version, acking, cluster: cluster.map(ClusterId), authenticates, accepts_lz4 }
     }
 
     /// Returns true if an idle connection carries keepalives. One lane suffices to show that a process runs, but
@@ -179,7 +189,7 @@ pub(super) fn supported_versions() -> String {
 }
 
 /// Returns this side's headers of the HTTP upgrade.
-pub(super) fn offer(demands_authentication: bool, cluster: Option<ClusterId>) -> HeaderMap {
+pub(super) fn offer(demands_authentication: bool, accepts_lz4: bool, cluster: Option<ClusterId>) -> HeaderMap {
     let mut headers = HeaderMap::from_iter([
         (header::CONNECTION, HeaderValue::from_static("upgrade")),
         (header::UPGRADE, HeaderValue::from_static(UPGRADE)),
@@ -188,6 +198,9 @@ pub(super) fn offer(demands_authentication: bool, cluster: Option<ClusterId>) ->
     ]);
     if demands_authentication {
         headers.insert(AUTHENTICATE, HeaderValue::from_static("1"));
+    }
+    if accepts_lz4 {
+        headers.insert(COMPRESSION, HeaderValue::from_static(LZ4));
     }
     if let Some(ClusterId(id)) = cluster {
         headers.insert(CLUSTER, format!("{id:032x}").parse().expect("hexadecimal digits"));

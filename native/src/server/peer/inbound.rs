@@ -13,6 +13,7 @@ use tokio::sync::mpsc;
 use tokio::time::timeout;
 
 use super::ack::{Counted, Progress};
+use super::compression::History;
 use super::frame::{self, FrameError};
 use super::handshake::{self, Acking, HELLO_BYTES_MAX, HandshakeError, Hello, Lane, Offer, Verdict};
 use super::secret::{Key, Proof, Side};
@@ -274,7 +275,7 @@ impl<R: Receive> Shared<R> {
         self.report_version(&hello.node, &hello.address, offer).await;
         let (mut stream, mut is_small) = (BufReader::with_capacity(SMALL_BUFFER_BYTES, stream), true);
         let (objection, mut objected) = mpsc::channel(1);
-        let objection = Objection(objection);
+        let (objection, mut history) = (Objection(objection), History::default());
         loop {
             let frames = tokio::select! {
                 biased;
@@ -295,6 +296,10 @@ impl<R: Receive> Shared<R> {
             if is_small && hello.lane.is_bulk() && stream.buffer().is_empty() && is_busy() {
                 (stream, is_small) = (BufReader::with_capacity(LARGE_BUFFER_BYTES, stream.into_inner()), false);
             }
+            let frames = match hello.lane {
+                Lane::Data => history.unpack(frames).map_err(|reason| CloseReason::Malformed(reason.into()))?,
+                _ => frames,
+            };
             self.counters.received.fetch_add(frames.len().try_into().unwrap_or(u64::MAX), Ordering::Relaxed);
             let receiving = self.receiver.receive(&hello.node, hello.lane, frames, &objection);
             progress.blocked_by(receiving).await.map_err(CloseReason::Malformed)?;

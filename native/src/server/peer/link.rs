@@ -17,7 +17,7 @@ use super::ack::{Acks, Flight, Windowed};
 use super::dial::{CONNECT_TIMEOUT, ConnectError, Dialer, Open};
 use super::frame::{KEEPALIVE_INTERVAL, Writer};
 use super::handshake::{Acking, Lane, Offer};
-use super::{Receive, Shared};
+use super::{Receive, Shared, locked};
 
 /// The maximum number of parcels queued for one connection. Further ones are dropped.
 const QUEUE_PARCELS_MAX: usize = 2_048;
@@ -322,6 +322,8 @@ impl<R> Queue<R> {
                     self.discard(&queued);
                     return Ended::Broken;
                 }
+                to.compresses =
+                    offer.accepts_lz4 && self.lane.has_values() && locked(&self.shared.compression).compresses(peer);
                 if self.write_waiting(to, peer, queued).await.is_err() {
                     return Ended::Broken;
                 }

@@ -3,6 +3,7 @@
 
 mod ack;
 mod callers;
+mod compression;
 mod credentials;
 mod dial;
 mod frame;
@@ -21,6 +22,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use bytes::Bytes;
+use hyper::HeaderMap;
 use quorate_core::cluster_version::ClusterVersion;
 use quorate_core::id::{Address, ClusterId, ClusterName, NodeId};
 use socket2::{SockRef, TcpKeepalive};
@@ -28,6 +30,7 @@ use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpStream;
 use tokio::sync::watch;
 
+use crate::server::config::PeerCompression;
 use crate::server::security::tls::TlsClient;
 use crate::server::security::tokens::Tokens;
 use callers::Callers;
@@ -124,6 +127,7 @@ struct Shared<R> {
     counters: PeerCounters,
     callers: Callers,
     credentials: Credentials,
+    compression: Mutex<compression::Policy>,
     /// The addresses of members.
     book: Mutex<HashMap<NodeId, Address>>,
     links: Mutex<HashMap<(Address, Lane), Link>>,
@@ -150,6 +154,7 @@ impl<R: Receive> Peers<R> {
             receiver,
             counters: PeerCounters::default(),
             callers: Callers::default(),
+            compression: Mutex::default(),
             book: Mutex::default(),
             links: Mutex::default(),
             warned: Mutex::default(),
@@ -161,6 +166,16 @@ impl<R: Receive> Peers<R> {
     /// Sets the address of a node.
     pub fn set_address(&self, node: NodeId, address: Address) {
         locked(&self.0.book).insert(node, address);
+    }
+
+    /// Sets the peers whose traffic is compressed.
+    pub(crate) fn set_compression(&self, mode: PeerCompression) {
+        locked(&self.0.compression).mode = mode;
+    }
+
+    /// Sets the members of the other regions.
+    pub(crate) fn set_remote(&self, members: HashSet<NodeId>) {
+        locked(&self.0.compression).remote = members;
     }
 
     /// Sets the cluster version that peers must support.
@@ -202,7 +217,13 @@ impl<R: Receive> Peers<R> {
 
     /// Serves an inbound connection until it closes. Sends no acknowledgements.
     pub async fn serve(&self, stream: impl AsyncRead + AsyncWrite + Unpin, max_cluster_version: ClusterVersion) {
-        let offer = Offer { max_cluster_version, acking: Acking::Never, cluster: None, authenticates: false };
+        let offer = Offer {
+            max_cluster_version,
+            acking: Acking::Never,
+            cluster: None,
+            authenticates: false,
+            accepts_lz4: false,
+        };
         self.0.clone().serve(stream, offer).await;
     }
 
@@ -267,6 +288,12 @@ impl<R: Receive> Shared<R> {
 }
 
 impl<R> Shared<R> {
+    /// Returns this side's headers of the HTTP upgrade.
+    fn offer(&self, cluster: Option<ClusterId>) -> HeaderMap {
+        let accepts_lz4 = locked(&self.compression).mode != PeerCompression::Off;
+        handshake::offer(self.credentials.are_required(), accepts_lz4, cluster)
+    }
+
     /// Returns true if a peer is known to belong to another cluster.
     fn is_foreign(&self, offer: Offer) -> bool {
         self.cluster.borrow().zip(offer.cluster).is_some_and(|(ours, theirs)| ours != theirs)

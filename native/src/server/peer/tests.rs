@@ -290,7 +290,13 @@ async fn a_silent_connection_is_closed_only_if_it_should_carry_keepalives() {
     ] {
         let ((mut near, far), hello) = (tokio::io::duplex(4_096), Hello { lane, ..Hello::example("b", 1, "b:1") });
         frame::write(&mut near, &handshake::encode(&hello)).await.expect("writes");
-        let offer = Offer { max_cluster_version: ClusterVersion::NEWEST, acking, cluster: None, authenticates: false };
+        let offer = Offer {
+            max_cluster_version: ClusterVersion::NEWEST,
+            acking,
+            cluster: None,
+            authenticates: false,
+            accepts_lz4: false,
+        };
         let served = timeout(Duration::from_secs(120), node.peers.0.clone().serve(far, offer)).await;
         assert_eq!(served.is_ok(), is_closed, "{acking:?}, {lane:?}");
     }
@@ -413,7 +419,7 @@ async fn a_release_that_is_too_old_is_rejected_with_the_fix() {
     old.peers.send(&new.id, Lane::Data, vec!["1".into()]);
     let refusal = timeout(Duration::from_secs(10), old.refusals.recv()).await.expect("in time").expect("open");
     assert!(refusal.contains("run a newer release"), "{refusal}");
-    let mut headers = hyper::HeaderMap::new();
+    let mut headers = HeaderMap::new();
     assert_eq!(handshake::peer_max_version(&headers), ClusterVersion::FIRST);
     headers.insert(handshake::VERSIONS_HEADER, handshake::supported_versions().parse().expect("a header"));
     assert_eq!(handshake::peer_max_version(&headers), ClusterVersion::NEWEST);

@@ -21,7 +21,7 @@ pub fn upgrade<R: Receive>(
     }
     let demands = peers.0.credentials.are_required();
     let offer = handshake::Offer::of(request.headers(), demands);
-    let headers = handshake::offer(demands, *peers.0.cluster.borrow());
+    let headers = peers.0.offer(*peers.0.cluster.borrow());
     let (peers, upgraded) = (peers.clone(), hyper::upgrade::on(request));
     tokio::spawn(async move {
         if let Ok(stream) = upgraded.await {

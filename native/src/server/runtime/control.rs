@@ -52,6 +52,8 @@ pub(super) struct ControlMachine {
     next_token: u64,
     /// The cluster whose ID and member key have been passed to the transport.
     cluster: Option<ClusterId>,
+    /// The layout whose regions have been passed to the transport.
+    layout: LayoutId,
     pub(super) cluster_ids: ClusterIds,
     pub(super) replication: SharedReplication,
     trace: trace::Membership,
@@ -90,6 +92,7 @@ impl ControlMachine {
             events,
             next_token,
             cluster: None,
+            layout: LayoutId::default(),
             cluster_ids: ClusterIds::default(),
             replication: SharedReplication::default(),
             trace,
@@ -175,6 +178,10 @@ impl ControlMachine {
 
     fn share_cluster(&mut self) {
         self.replication.update(self.node.rings());
+        if self.layout != self.node.rings().id {
+            self.layout = self.node.rings().id;
+            self.peers.set_remote(self.node.remote_members().into_iter().collect());
+        }
         if self.cluster != self.node.cluster()
             && let Some(key) = self.node.member_key()
         {

@@ -22,6 +22,13 @@ use crate::server::storage::Store;
 
 pub(super) type PageSender = oneshot::Sender<Result<ListPage, ListError>>;
 
+/// The regions in which a request needs its quorum.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Regions {
+    Local,
+    All,
+}
+
 /// An input of the control plane's thread.
 pub(super) enum ControlInput {
     /// A message from a peer.
@@ -57,9 +64,9 @@ pub(super) enum ShardInput {
     /// Messages from a peer.
     Messages(Arrival),
     /// A client request.
-    Request { request: Request, caller: Caller },
+    Request { request: Request, regions: Regions, caller: Caller },
     /// Concurrent client requests. `replies` receives all their replies, in request order.
-    Batch { requests: Vec<Request>, budget: ReplyBudget, replies: oneshot::Sender<Vec<TimedReply>> },
+    Batch { requests: Vec<Request>, regions: Regions, budget: ReplyBudget, replies: oneshot::Sender<Vec<TimedReply>> },
     /// A client request for a page of keys.
     List { request: ListRequest, page: PageSender },
     /// A request of a sorted listing.

@@ -65,6 +65,7 @@ use self::control::ControlMachine;
 use self::evaluators::Evaluators;
 use self::event_sink::EventSink;
 use self::inbox::Inbox;
+pub(crate) use self::input::Regions;
 use self::input::{ControlInput, PageSender, ShardInput, StrongInput};
 use self::interval::Interval;
 use self::liveness::Pulse;
@@ -178,6 +179,7 @@ impl Runtime {
         let event_sink = EventSink { metrics: metrics.clone(), watch: watch.clone() };
         let inbox = Inbox::new(control.clone(), shards.clone(), strong.clone(), watch.clone(), clock);
         let peers = Peers::with_tokens(identity, inbox, tokens);
+        peers.set_compression(settings.peer_compression);
         let mut pulses = Vec::new();
         for (index, (shard, inputs)) in loaded.shards.into_iter().zip(shard_inputs).enumerate() {
             let machine =
@@ -227,23 +229,33 @@ impl Runtime {
 
     /// Executes a client request.
     pub async fn request(&self, request: Request) -> Reply {
-        self.charged_request(request, None).await
+        self.charged_request(request, Regions::Local, None).await
     }
 
     /// Like [`Self::request`], but charges the values read to `account`. A read that exceeds it fails as overloaded.
-    pub(crate) async fn charged_request(&self, request: Request, account: Option<Arc<Account>>) -> Reply {
+    pub(crate) async fn charged_request(
+        &self,
+        request: Request,
+        regions: Regions,
+        account: Option<Arc<Account>>,
+    ) -> Reply {
         let slice = Position::of(&request.key).slice();
         let shard = &self.shards[shard_of(slice, self.shards.len())];
         let (reply, receiver) = oneshot::channel();
         let caller =
             Caller { reply, account, read: (request.kind() == OperationKind::Get).then(|| request.key.clone()) };
-        shard.try_send(ShardInput::Request { request, caller }).map_err(|_| RequestError::Overloaded)?;
+        shard.try_send(ShardInput::Request { request, regions, caller }).map_err(|_| RequestError::Overloaded)?;
         receiver.await.map_or_else(|_| Err(self.unknown_outcome()), |reply| *reply)
     }
 
     /// Executes one client's requests concurrently. Returns the replies in request order, each with its latency. Reads
     /// beyond the budget fail as overloaded.
-    pub(crate) async fn batch(&self, requests: Vec<Request>, budget: &ReplyBudget) -> Vec<TimedReply> {
+    pub(crate) async fn batch(
+        &self,
+        requests: Vec<Request>,
+        regions: Regions,
+        budget: &ReplyBudget,
+    ) -> Vec<TimedReply> {
         let mut parts: Vec<(Vec<usize>, Vec<Request>)> = self.shards.iter().map(|_| Default::default()).collect();
         let mut all: Vec<Option<TimedReply>> = requests.iter().map(|_| None).collect();
         for (index, request) in requests.into_iter().enumerate() {
@@ -254,7 +266,8 @@ impl Runtime {
         let dispatch = |(shard, (indices, requests)): (&mpsc::Sender<ShardInput>, (Vec<usize>, Vec<Request>))| {
             let (replies, receiver) = oneshot::channel();
             let budget = budget.clone();
-            let sent = requests.is_empty() || shard.try_send(ShardInput::Batch { requests, budget, replies }).is_ok();
+            let sent =
+                requests.is_empty() || shard.try_send(ShardInput::Batch { requests, regions, budget, replies }).is_ok();
             (indices, sent, receiver)
         };
         let dispatched: Vec<_> = self.shards.iter().zip(parts).map(dispatch).collect();

@@ -7,7 +7,7 @@ use quorate_core::effects::Outputs;
 use quorate_core::error::RequestError;
 use quorate_core::event::OperationKind;
 use quorate_core::id::Token;
-use quorate_core::shard::{Input, Output, Shard};
+use quorate_core::shard::{Input, Output, Request, Shard};
 use quorate_core::storage::Seq;
 use quorate_core::time::Time;
 use tokio::sync::mpsc;
@@ -16,7 +16,7 @@ use super::callers::{Callers, respond};
 use super::clock::Clock;
 use super::event_sink::EventSink;
 use super::fatal::die;
-use super::input::{ControlInput, PageSender, ShardInput};
+use super::input::{ControlInput, PageSender, Regions, ShardInput};
 use super::machine::{Due, Machine};
 use super::outbox::Outbox;
 use crate::server::observability::trace;
@@ -57,6 +57,13 @@ impl ShardMachine {
 
     fn step(&mut self, now: Time, input: Input) -> Due {
         self.step_with(now, |shard| shard.step(now, input))
+    }
+
+    fn request(&mut self, now: Time, token: Token, request: Request, regions: Regions) -> Due {
+        match regions {
+            Regions::Local => self.step(now, Input::Request { token, request }),
+            Regions::All => self.step_with(now, |shard| shard.request_in_all_regions(now, token, request)),
+        }
     }
 
     fn await_page(&mut self, page: PageSender) -> Token {
@@ -106,15 +113,15 @@ impl Machine for ShardMachine {
                 }
                 due
             }
-            ShardInput::Request { request, caller } => {
+            ShardInput::Request { request, regions, caller } => {
                 let (is_affordable, token) = (self.callers.can_afford(&caller), self.callers.add(caller));
                 if !is_affordable {
                     self.callers.record_reply(now, token, Box::new(Err(RequestError::Overloaded)));
                     return Due::default();
                 }
-                self.step(now, Input::Request { token, request })
+                self.request(now, token, request, regions)
             }
-            ShardInput::Batch { requests, budget, replies } => {
+            ShardInput::Batch { requests, regions, budget, replies } => {
                 let secret = self.shard.routing().map(|routing| routing.secret.clone());
                 let tokens = self.callers.add_batch(now, &requests, budget.clone(), secret, replies);
                 let mut due = Due::default();
@@ -122,7 +129,7 @@ impl Machine for ShardMachine {
                     if budget.is_spent() && request.kind() == OperationKind::Get {
                         self.callers.record_reply(now, token, Box::new(Err(RequestError::Overloaded)));
                     } else {
-                        due.add(self.step(now, Input::Request { token, request }));
+                        due.add(self.request(now, token, request, regions));
                     }
                 }
                 due

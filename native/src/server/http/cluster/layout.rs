@@ -6,14 +6,16 @@ use axum::extract::{Request, State};
 use axum::response::Response;
 use quorate_client::api::{
     LayoutDetails, LayoutForceRequest, LayoutOwner, LayoutProgress, LayoutReplication, LayoutResponse,
-    LayoutVersionResponse, PlanBasis, PlanDetails, PlanNode, PlanResponse, PlanTransfer, RebalancingStatus,
+    LayoutVersionResponse, OwnerDetails, PlanBasis, PlanDetails, PlanNode, PlanResponse, PlanTransfer,
+    RebalancingStatus,
 };
 use quorate_core::config::Replication;
 use quorate_core::hash::SLICES;
 use quorate_core::id::NodeId;
-use quorate_core::layout::{Change, ChangeError, LayoutId, Move, Plan, Progress, Role};
+use quorate_core::layout::{Change, ChangeError, Layout, LayoutId, Move, Plan, Progress, Role};
 use quorate_core::node::{LayoutRequest, Node};
 use quorate_core::ring::Place;
+use serde_json::json;
 
 use super::layout_change::{self, ChangesBody, removal};
 use super::risk::Risk;
@@ -38,13 +40,23 @@ impl App {
 
 /// Returns the newest layout and the progress of rebalancing.
 pub(crate) async fn show(State(app): State<Arc<App>>) -> Result<Response, ApiError> {
-    let (layout, replication, layout_snapshot) =
-        app.runtime.node(|node| (newest_layout(node), node.rings().replication(), node.layout_snapshot())).await?;
+    let (layout, rings, layout_snapshot) =
+        app.runtime.node(|node| (newest_layout(node), node.rings().clone(), node.layout_snapshot())).await?;
+    let with_region = |(owner, node): (&LayoutOwner, &NodeId)| {
+        let mut details = OwnerDetails::default();
+        (details.owner, details.region) = (owner.clone(), rings.layout().region_of(node).map(String::from));
+        details
+    };
+    let owners: Vec<OwnerDetails> = layout.owners.iter().zip(rings.layout().owners()).map(with_region).collect();
     let RebalancingStatus { waits_for, remedy } = rebalancing::status(&layout_snapshot);
     let mut details = LayoutDetails::default();
-    (details.layout, details.replication) =
-        (LayoutResponse { waits_for, remedy, ..layout }, Some(numbers(replication)));
-    Ok(response::json(&details))
+    details.layout = LayoutResponse { waits_for, remedy, ..layout };
+    details.replication = Some(numbers(rings.replication()));
+    details.home_region = Some(rings.layout().home_region().into());
+    // The released type of an owner cannot gain a field.
+    let mut document = json!(details);
+    document["owners"] = json!(owners);
+    Ok(response::json(&document))
 }
 
 const fn numbers(Replication { n, r, w }: Replication) -> LayoutReplication {
@@ -93,7 +105,7 @@ fn version_of(id: LayoutId) -> LayoutVersionResponse {
 pub(crate) async fn plan(State(app): State<Arc<App>>, request: Request) -> Result<Response, ApiError> {
     let token = authorization(request.headers());
     let body: ChangesBody = app.read_json(request, BODY_BYTES_MAX).await?;
-    let (layout, plan, layout_snapshot, [before, after]) = app
+    let (plan, layout_snapshot, before, after) = app
         .runtime
         .node(move |node| {
             let changes = layout_change::changes(&body, node)?;
@@ -101,20 +113,26 @@ pub(crate) async fn plan(State(app): State<Arc<App>>, request: Request) -> Resul
             if let Some(planned) = body.base.filter(|base| *base != current) {
                 return Err(ChangeError::Stale { planned, current }.into());
             }
-            let (layout, plan) = node.plan_all(&changes).map_err(ChangeError::from)?;
-            let before = (node.rings().replication(), node.rings().layout().len());
-            let after = (changes.replication.unwrap_or(before.0), layout.len());
-            Ok::<_, ApiError>((layout, plan, node.layout_snapshot(), [before, after]))
+            let (layout, plan) = node.plan_all(&changes)?;
+            let before = (node.rings().replication(), node.rings().layout().clone());
+            let after = (changes.replication.unwrap_or(before.0), layout);
+            Ok::<_, ApiError>((plan, node.layout_snapshot(), before, after))
         })
         .await??;
-    let replicas = [before, after].map(|(replication, owners)| replication.among(owners).n.get());
-    let mut details = PlanDetails::default();
-    details.plan = plan_response(&app, layout.version(), &plan, replicas, &layout_snapshot.blockers_of(&layout));
-    details.warnings = plan_warnings::warnings(before, after);
+    let replicas = [&before, &after].map(|(replication, layout)| {
+        plan_warnings::region_sizes(layout).map(|owners| replication.among(owners).n.get()).sum()
+    });
+    let smallest = |(replication, layout): &(Replication, Layout)| {
+        (*replication, plan_warnings::region_sizes(layout).min().unwrap_or(0))
+    };
+    let (mut details, layout) = (PlanDetails::default(), &after.1);
+    details.plan = plan_response(&app, layout.version(), &plan, replicas, &layout_snapshot.blockers_of(layout));
+    details.warnings = plan_warnings::warnings(smallest(&before), smallest(&after));
+    details.warnings.extend(plan_warnings::of_regions(&before.1, layout, after.0));
     if before.0 != after.0 {
         details.replication = Some(numbers(after.0));
         details.plan.note += "; owners also compare the ranges that they keep, and copy what they lack";
-        details.warnings.extend(plan_warnings::full_disks(&app, layout, token.as_deref()).await?);
+        details.warnings.extend(plan_warnings::full_disks(&app, after.1, token.as_deref()).await?);
     }
     Ok(response::json(&details))
 }

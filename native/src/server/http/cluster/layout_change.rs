@@ -5,8 +5,8 @@ use std::num::NonZeroU16;
 
 use quorate_client::api::{LayoutChanges, ReplicationChange};
 use quorate_core::config::{Replication, Strategy};
-use quorate_core::id::{NodeId, Zone};
-use quorate_core::layout::{Change, ChangeError, ChangeSet, ExclusionReason};
+use quorate_core::id::{NodeId, Region, Zone};
+use quorate_core::layout::{Change, ChangeError, ChangeSet, ExclusionReason, PlanError, RegionChange};
 use quorate_core::membership::State as MemberState;
 use quorate_core::node::Node;
 
@@ -21,7 +21,7 @@ const WEIGHT_MAX: u16 = 100;
 pub(crate) type ChangesBody = LayoutChanges<NodeId, Zone, Strategy>;
 
 impl Form<'_> for ChangesBody {
-    const FORMAT: &'static str = r#"{"remove": [NODE, ..], "replace": {OLD: NEW}, "weight": {NODE: NUMBER}, "zone": {NODE: ZONE}, "strategy": {PREFIX: "siblings" or "lww"}, "replication": {"n": N, "r": R, "w": W}, "base": VERSION}, where each field is optional"#;
+    const FORMAT: &'static str = r#"{"remove": [NODE, ..], "replace": {OLD: NEW}, "weight": {NODE: NUMBER}, "zone": {NODE: ZONE}, "strategy": {PREFIX: "siblings" or "lww"}, "replication": {"n": N, "r": R, "w": W}, "add_region": REGION, "remove_region": REGION, "home_region": REGION, "rename_region": {OLD: NEW}, "base": VERSION}, where each field is optional"#;
 }
 
 /// Converts the body to the core's changes.
@@ -39,11 +39,12 @@ pub(crate) fn changes(body: &ChangesBody, node: &Node<Store>) -> Result<ChangeSe
         changes.push(Change::Strategy { prefix: prefix.clone(), strategy });
     }
     let replication = body.replication.filter(|change| *change != ReplicationChange::default());
-    if changes.is_empty() && replication.is_none() {
+    let regions = region_changes(body)?;
+    if changes.is_empty() && replication.is_none() && regions.is_empty() {
         return Err(ApiError::invalid(
             "the body contains no change: set at least one of \"remove\": [NODE], \"replace\": {OLD: NEW}, \
              \"weight\": {NODE: 2}, \"zone\": {NODE: ZONE}, \"strategy\": {PREFIX: \"lww\"}, \
-             \"replication\": {\"n\": 5, \"r\": 3, \"w\": 3}",
+             \"replication\": {\"n\": 5, \"r\": 3, \"w\": 3}, \"add_region\": REGION",
         ));
     }
     let current = node.rings().id.version;
@@ -53,7 +54,30 @@ pub(crate) fn changes(body: &ChangesBody, node: &Node<Store>) -> Result<ChangeSe
     }
     let mut set = ChangeSet::from(changes);
     set.replication = replication.map(|change| changed_replication(node.rings().replication(), change)).transpose()?;
+    set.regions = regions;
+    check_regions(node, &set)?;
     Ok(set)
+}
+
+fn region_changes(body: &ChangesBody) -> Result<Vec<RegionChange>, ApiError> {
+    let region = |name: &String| Region::new(name).map_err(|error| ApiError::invalid(error.to_string()));
+    let renames = body.rename_region.iter();
+    let renames = renames.map(|(from, to)| Ok(RegionChange::Rename { from: region(from)?, to: region(to)? }));
+    let change = |name: &Option<String>, kind: fn(Region) -> RegionChange| name.as_ref().map(|it| region(it).map(kind));
+    renames
+        .chain(change(&body.add_region, RegionChange::Add))
+        .chain(change(&body.home_region, RegionChange::MoveHome))
+        .chain(change(&body.remove_region, RegionChange::Remove))
+        .collect()
+}
+
+/// Rejects changes for a reason that concerns regions, which the owners' response could not describe.
+fn check_regions(node: &Node<Store>, set: &ChangeSet) -> Result<(), ApiError> {
+    let concerns_regions = !set.regions.is_empty() || node.rings().layout().has_several_regions();
+    match concerns_regions.then(|| node.plan_all(set)) {
+        Some(Err(error @ PlanError::Region(_))) => Err(error.into()),
+        _ => Ok(()),
+    }
 }
 
 fn changed_replication(before: Replication, change: ReplicationChange) -> Result<Replication, ApiError> {
@@ -82,7 +106,9 @@ pub(crate) fn replacement(node: &Node<Store>, old: &NodeId, new: &NodeId) -> Res
             "{new} is not alive, so it cannot replace {old}: start it, then retry"
         )));
     }
-    Ok(Change::Replace { old: old.clone(), new: new.clone(), store: known.member.actor })
+    let change = Change::Replace { old: old.clone(), new: new.clone(), store: known.member.actor };
+    check_regions(node, &vec![change.clone()].into())?;
+    Ok(change)
 }
 
 fn checked_weight(node: &NodeId, weight: u16) -> Result<NonZeroU16, ApiError> {

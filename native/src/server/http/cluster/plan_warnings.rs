@@ -1,8 +1,9 @@
-//! What a change of the replication weakens and what would stall it, in sentences for the plan.
+//! What a change of the replication or the regions weakens and what would stall it, in sentences for the plan.
 
 use futures_util::future::join_all;
 use quorate_client::api::StatusResponse;
 use quorate_core::config::Replication;
+use quorate_core::id::Region;
 use quorate_core::layout::Layout;
 use quorate_core::membership::Member;
 use quorate_core::node::Node;
@@ -12,7 +13,7 @@ use crate::server::http::App;
 use crate::server::http::common::error::ApiError;
 use crate::server::storage::Store;
 
-/// Describes what is weaker `after` a change than `before`. Each has the number of owners of its layout.
+/// Describes what is weaker `after` a change than `before`. Each has the number of owners of its smallest region.
 pub(super) fn warnings(before: (Replication, usize), after: (Replication, usize)) -> Vec<String> {
     let (wanted, owners) = after;
     if wanted == before.0 {
@@ -43,6 +44,35 @@ pub(super) fn warnings(before: (Replication, usize), after: (Replication, usize)
         capped,
     ];
     sentences.into_iter().flatten().collect()
+}
+
+fn region_size(layout: &Layout, region: &Region) -> usize {
+    layout.owners().filter(|owner| layout.region_of(owner).as_ref() == Some(region)).count()
+}
+
+/// Yields the number of owners in each region.
+pub(super) fn region_sizes(layout: &Layout) -> impl Iterator<Item = usize> {
+    layout.regions().into_iter().map(|region| region_size(layout, &region))
+}
+
+/// Describes the consequences of adding or removing a region.
+pub(super) fn of_regions(before: &Layout, after: &Layout, Replication { n, .. }: Replication) -> Vec<String> {
+    let is_new =
+        |region: &Region| after.owners().all(|it| after.region_of(it).as_ref() != Some(region) || !before.is_owner(it));
+    let added: Vec<Region> = after.regions().into_iter().filter(is_new).collect();
+    let small = added.iter().filter(|region| region_size(after, region) < n.get().into()).map(|region| {
+        format!(
+            "The region {region} has fewer than N = {n} live nodes, so its keys have fewer replicas until more join."
+        )
+    });
+    let first = (!before.has_several_regions() && after.has_several_regions()).then(|| {
+        "Consistency: a read may miss a write that another region has acknowledged, unless one of them has regions=all."
+            .to_owned()
+    });
+    let two = (after.regions().len() == 2 && before.regions().len() != 2).then(|| {
+        format!("With two regions, strong keys do not survive the loss of the home region, {}.", after.home_region())
+    });
+    small.chain(first).chain(two).collect()
 }
 
 /// Describes each owner of the planned layout that reports a full disk.

@@ -21,14 +21,18 @@ impl Risk {
         for slice in Slice::all() {
             let (mut first, write_quorum) = (slice.first(), usize::from(rings.reading(slice).replication().w.get()));
             // The data is with the owners that serve reads; the newest layout may not have the lost nodes any more.
-            for (last, owners) in rings.reading(slice).ring.arcs_of(slice) {
+            for last in rings.cuts(slice) {
                 let width = u128::from(last.0 - first.0) + 1;
-                let lost_owners = owners.iter().filter(|owner| lost.contains(owner)).count();
                 let lacks = |owner: &&NodeId| lost.contains(owner) || layout_snapshot.is_still_pulling(owner, slice);
+                // A region's latest writes may not have reached the others.
+                let loses_quorum = |owners: &[NodeId]| {
+                    owners.iter().any(|owner| lost.contains(owner))
+                        && owners.iter().filter(lacks).count() >= write_quorum.min(owners.len())
+                };
                 all += width;
-                if lost_owners == owners.len() {
+                if rings.owners_by_region(last).flatten().all(|owner| lost.contains(owner)) {
                     gone += width;
-                } else if lost_owners > 0 && owners.iter().filter(lacks).count() >= write_quorum.min(owners.len()) {
+                } else if rings.owners_by_region(last).any(loses_quorum) {
                     doubtful += width;
                 }
                 first = last.next();

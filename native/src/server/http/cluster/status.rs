@@ -26,7 +26,7 @@ use quorate_core::view::{AntiEntropyView, TombstoneGcView};
 
 use super::rebalancing;
 use crate::epoch;
-use crate::server::diagnosis::{self, quorum, roster};
+use crate::server::diagnosis::{self, quorum, regions, roster};
 use crate::server::http::common::convert::{percent, strings};
 use crate::server::http::common::error::ApiError;
 use crate::server::http::common::query::Query;
@@ -40,17 +40,18 @@ use crate::server::storage::Store;
 
 /// Returns the status of this node and the cluster.
 pub(crate) async fn status(State(app): State<Arc<App>>) -> Result<Response, ApiError> {
-    let (WithWarnings { response, warnings, .. }, mut details) = (status_of(&app).await?, StatusDetails::default());
-    details.status = response;
-    // Rounded down, so that 100 means complete.
-    details.key_index_percent = diagnosis::indexed_ppm(&app.runtime).await?.map(|ppm| percent(ppm / 1_000 * 1_000));
-    Ok(response::json(&WithWarnings::new(details, warnings)))
+    Ok(response::json(&status_of(&app).await?))
 }
 
 /// Collects this node's status.
-pub(crate) async fn status_of(app: &App) -> Result<WithWarnings<StatusResponse>, ApiError> {
-    let given = app.given.get().cloned().unwrap_or_default();
-    Ok(WithWarnings::new(status_fields(app).await?, diagnosis::warnings(&app.runtime, given).await?))
+pub(crate) async fn status_of(app: &App) -> Result<WithWarnings<StatusDetails>, ApiError> {
+    let (given, mut details) = (app.given.get().cloned().unwrap_or_default(), StatusDetails::default());
+    details.status = status_fields(app).await?;
+    // Rounded down, so that 100 means complete.
+    details.key_index_percent = diagnosis::indexed_ppm(&app.runtime).await?.map(|ppm| percent(ppm / 1_000 * 1_000));
+    details.region = Some(app.runtime.node(regions::own).await?.into());
+    details.regions = regions::statuses(&app.runtime).await?;
+    Ok(WithWarnings::new(details, diagnosis::warnings(&app.runtime, given).await?))
 }
 
 async fn status_fields(app: &App) -> Result<StatusResponse, ApiError> {

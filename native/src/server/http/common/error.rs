@@ -9,7 +9,7 @@ use quorate_client::api::{ErrorBody, ErrorResponse, Sibling, StrongEntry};
 use quorate_core::broadcast::RefusedError;
 use quorate_core::error::RequestError;
 use quorate_core::id::{Key, NameError};
-use quorate_core::layout::ChangeError;
+use quorate_core::layout::{ChangeError, PlanError, RegionError};
 use quorate_core::limits;
 use quorate_core::listing::ListError;
 use quorate_core::node::{BroadcastSendError, JoinError};
@@ -22,7 +22,7 @@ use super::response::{insert_context, json_response, replication_result};
 use crate::server::http::spec::error_codes::Failure;
 use crate::server::limits::{BODY_TIMEOUT, HEAD_BYTES_MAX};
 use crate::server::memory::Exhausted;
-use crate::server::runtime::NoResponse;
+use crate::server::runtime::{NoResponse, Regions};
 
 /// A failed request.
 #[derive(Clone, Debug)]
@@ -53,6 +53,15 @@ struct SentError<'a> {
 }
 
 impl ApiError {
+    /// Explains a missed quorum, whose count of responses covers all of these regions.
+    pub(crate) fn in_regions(self, regions: Regions) -> Self {
+        self.with(|body| {
+            if regions == Regions::All && body.code == Failure::QuorumNotMet.code() {
+                body.message += "; regions=all needs that many in every region";
+            }
+        })
+    }
+
     fn new(failure: Failure, message: impl Into<String>) -> Self {
         let error = ErrorBody { code: failure.code().into(), message: message.into(), ..ErrorBody::default() };
         Self {
@@ -442,6 +451,18 @@ impl From<ChangeError> for ApiError {
             }),
             ChangeError::NoMajority { .. } => refusal.taking_effect(true),
             _ => refusal,
+        }
+    }
+}
+
+impl From<PlanError> for ApiError {
+    fn from(error: PlanError) -> Self {
+        match error {
+            PlanError::Change(error) => error.into(),
+            PlanError::Region(error @ RegionError::Unknown(_)) => {
+                Self::not_found(format!("{error}: `quorate layout show` lists them"))
+            }
+            PlanError::Region(error) => Self::conflict(error.to_string()),
         }
     }
 }

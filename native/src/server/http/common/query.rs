@@ -11,6 +11,7 @@ use quorate_core::shard::Quorum;
 
 use super::error::ApiError;
 use crate::server::limits::LIST_KEYS_MAX;
+use crate::server::runtime::Regions;
 use crate::text::is_percent_encoded;
 
 /// The default number of keys in a list.
@@ -89,6 +90,18 @@ impl Query {
             Some("true") => Ok(Some(true)),
             Some("false") => Ok(Some(false)),
             Some(text) => Err(ApiError::invalid(format!("{name} must be true or false, not {text:?}"))),
+        }
+    }
+
+    /// Parses the regions in which a request needs its quorum.
+    pub(crate) fn regions(&self) -> Result<Regions, ApiError> {
+        match self.get("regions") {
+            None | Some("local") => Ok(Regions::Local),
+            Some("all") if self.flag("sloppy")? == Some(true) => {
+                Err(ApiError::invalid("regions=all needs a strict quorum: remove sloppy=true"))
+            }
+            Some("all") => Ok(Regions::All),
+            Some(other) => Err(ApiError::invalid(format!("regions must be local or all, not {other:?}"))),
         }
     }
 

@@ -38,7 +38,7 @@ impl App {
         let (rings, down) = self.runtime.node(|node| (node.rings().clone(), down(node))).await?;
         let replication = rings.replication_max();
         if down.is_empty() {
-            let fewest_replicas = rings.replication().among(rings.layout().len()).n.get().into();
+            let fewest_replicas = rings.replication().among(rings.ring().owners().len()).n.get().into();
             return Ok(UnderReplicatedKeys { ring_percent: 0.0, keys: Some(0), fewest_replicas });
         }
         let all = Replication { r: replication.n, ..replication };

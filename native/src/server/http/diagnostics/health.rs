@@ -1,7 +1,7 @@
 //! Cluster health: requests the status of all members that have not left or died, concurrently, and reports where they
 //! disagree. Read-only.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -9,8 +9,8 @@ use axum::extract::{Request, State};
 use axum::response::Response;
 use futures_util::future::join_all;
 use quorate_client::api::{
-    AffectedKeys, ClusterHealthResponse, Disagreement, MemberHealth, MemberLag, MemberLoad, NodeWarning,
-    StatusResponse, UnderReplicatedKeys, WithWarnings,
+    AffectedKeys, ClusterHealthResponse, Disagreement, HealthDetails, MemberHealth, MemberLag, MemberLoad, NodeWarning,
+    RegionHealth, RegionStatus, StatusResponse, UnderReplicatedKeys, WithWarnings,
 };
 use quorate_client::transport::Call;
 use quorate_core::id::{Address, NodeId};
@@ -23,7 +23,7 @@ use super::affected_keys;
 use super::local_health::LocalFacts;
 use crate::epoch;
 use crate::server::config::Endpoint;
-use crate::server::diagnosis::roster;
+use crate::server::diagnosis::{regions, roster};
 use crate::server::http::App;
 use crate::server::http::cluster::status;
 use crate::server::http::common::error::ApiError;
@@ -52,15 +52,21 @@ struct View {
     /// Its status, or the error.
     status: Result<StatusResponse, String>,
     warnings: Vec<NodeWarning>,
+    regions: Vec<RegionStatus>,
+    /// True if it is in the region of this node, whose ring the counts of keys refer to.
+    is_local: bool,
     took: Duration,
 }
 
 /// Returns every member's own view, and where the views differ.
 pub(crate) async fn gathered(State(app): State<Arc<App>>, request: Request) -> Result<Response, ApiError> {
     let token = authorization(request.headers());
-    let (candidates, local) = app.runtime.node(|node| (candidates(node), LocalFacts::of(node))).await?;
+    let facts =
+        |node: &Node<Store>| (candidates(node), LocalFacts::of(node), regions::of_layout(node), node.remote_members());
+    let (candidates, local, regions, remote) = app.runtime.node(facts).await?;
     let (now, queried_at_s) = (app.runtime.now(), epoch::now().as_secs());
-    let views = join_all(candidates.into_iter().map(|candidate| view(&app, candidate, token.as_deref()))).await;
+    let views =
+        join_all(candidates.into_iter().map(|candidate| view(&app, candidate, &remote, token.as_deref()))).await;
     let mut health = summary(&app.settings.node_id, &views);
     health.siblings = recent_siblings::merged(
         &app.operations,
@@ -68,7 +74,17 @@ pub(crate) async fn gathered(State(app): State<Arc<App>>, request: Request) -> R
         statuses(&views).flat_map(|(_, status)| &status.siblings),
     );
     local.add_to(&mut health, now);
-    Ok(response::json(&WithWarnings::new(health, views.into_iter().flat_map(|view| view.warnings).collect())))
+    let mut details = HealthDetails::default();
+    (details.health, details.regions) = (health, regions.into_iter().map(|it| with_backlogs(it, &views)).collect());
+    Ok(response::json(&WithWarnings::new(details, views.into_iter().flat_map(|view| view.warnings).collect())))
+}
+
+fn with_backlogs(mut region: RegionHealth, views: &[View]) -> RegionHealth {
+    let sum = &mut region.status;
+    for seen in views.iter().flat_map(|view| &view.regions).filter(|seen| seen.name == sum.name) {
+        (sum.pending_keys, sum.lag_ms) = (sum.pending_keys + seen.pending_keys, sum.lag_ms.max(seen.lag_ms));
+    }
+    region
 }
 
 /// Lists the members that have not left.
@@ -80,7 +96,7 @@ pub(crate) fn candidates(node: &Node<Store>) -> Vec<Candidate> {
         .collect()
 }
 
-async fn view(app: &App, candidate: Candidate, authorization: Option<&str>) -> View {
+async fn view(app: &App, candidate: Candidate, remote: &BTreeSet<NodeId>, authorization: Option<&str>) -> View {
     let begun = Instant::now();
     let status = if candidate.node == app.settings.node_id {
         status::status_of(app).await.map_err(|error| error.to_string())
@@ -90,7 +106,9 @@ async fn view(app: &App, candidate: Candidate, authorization: Option<&str>) -> V
         Err(NOT_QUERIED.into())
     };
     let warnings = status.iter().flat_map(|status| status.warnings.clone()).collect();
-    View { candidate, status: status.map(|status| status.response), warnings, took: begun.elapsed() }
+    let regions = status.iter().flat_map(|status| status.response.regions.clone()).collect();
+    let (status, is_local) = (status.map(|status| status.response.status), !remote.contains(&candidate.node));
+    View { candidate, status, warnings, regions, is_local, took: begun.elapsed() }
 }
 
 impl App {
@@ -155,7 +173,7 @@ fn under_replicated(me: &NodeId, views: &[View]) -> Option<UnderReplicatedKeys> 
         let status = view.status.as_ref().ok().filter(|status| status.unreachable == own.unreachable)?;
         status.under_replicated.as_ref()?.keys
     };
-    let keys = views.iter().filter(|view| view.candidate.state.is_present()).map(count).sum();
+    let keys = views.iter().filter(|view| view.is_local && view.candidate.state.is_present()).map(count).sum();
     Some(UnderReplicatedKeys { keys, ..own_part })
 }
 
@@ -170,7 +188,8 @@ fn seen_alive_by(member: &NodeId, views: &[View]) -> Vec<String> {
 /// Returns the affected ranges as this node sees them, with the key counts of all members.
 fn affected_keys(me: &NodeId, views: &[View]) -> Option<AffectedKeys> {
     let own = own_status(me, views)?;
-    let others = statuses(views).filter(|(node, _)| *node != me).filter_map(|(_, status)| status.affected.as_ref());
+    let others = views.iter().filter(|view| view.is_local && view.candidate.node != *me);
+    let others = others.filter_map(|view| view.status.as_ref().ok()?.affected.as_ref());
     Some(others.fold(own.affected.clone()?, affected_keys::add_counts))
 }
 
@@ -244,6 +263,8 @@ mod tests {
             candidate: Candidate { node, address, state: MemberState::Alive },
             status: Ok(status),
             warnings: Vec::new(),
+            regions: Vec::new(),
+            is_local: true,
             took: MEMBER_TIMEOUT,
         }
     }

@@ -39,7 +39,9 @@ impl LocalFacts {
 
     /// Walks the whole ring, so it is not called on the thread of the control plane.
     pub(crate) fn add_to(self, health: &mut ClusterHealthResponse, now: Time) {
-        let (shares, layout) = (shares(&self.rings), self.rings.layout());
+        let layout = self.rings.layout();
+        let regions = layout.regions().into_iter().filter_map(|region| self.rings.of_region(&region));
+        let shares: BTreeMap<NodeId, f64> = regions.flat_map(|rings| shares(&rings)).collect();
         for MemberEntry { member, since, .. } in &self.members {
             let Some(row) = health.nodes.get_mut(member.node.as_str()) else { continue };
             row.status_for_s = Some(Duration::from_nanos(now.0.saturating_sub(since.0)).as_secs());
@@ -54,8 +56,8 @@ impl LocalFacts {
     }
 }
 
-/// Returns each owner's share of all replicas in the newest layout, in percent, as a plan reports it.
-fn shares(rings: &Rings) -> BTreeMap<&NodeId, f64> {
+/// Returns each owner's share of its region's replicas in the newest layout, in percent.
+fn shares(rings: &Rings) -> BTreeMap<NodeId, f64> {
     let mut widths: BTreeMap<&NodeId, u128> = BTreeMap::new();
     for slice in Slice::all() {
         let mut first = slice.first();
@@ -68,5 +70,5 @@ fn shares(rings: &Rings) -> BTreeMap<&NodeId, f64> {
     }
     let total: u128 = widths.values().sum();
     let share = |width: u128| percent(u64::try_from(width * 1_000_000 / total).unwrap_or(u64::MAX));
-    widths.into_iter().map(|(owner, width)| (owner, share(width))).collect()
+    widths.into_iter().map(|(owner, width)| (owner.clone(), share(width))).collect()
 }

@@ -2,9 +2,11 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::time::Duration;
 
 use axum::extract::State;
 use axum::response::Response;
+use quorate_client::api::RegionStatus;
 use quorate_core::cluster_version::ClusterVersion;
 use quorate_core::id::NodeId;
 use quorate_core::membership::State as MemberState;
@@ -13,7 +15,7 @@ use quorate_core::shard::Shard;
 use quorate_core::strong::StrongStatus;
 use quorate_core::view::{AntiEntropyView, TombstoneGcView};
 
-use crate::server::diagnosis::{self, roster};
+use crate::server::diagnosis::{self, regions, roster};
 use crate::server::http::cluster::status::seconds_since;
 use crate::server::http::common::convert::percent;
 use crate::server::http::common::error::ApiError;
@@ -31,12 +33,14 @@ pub(crate) async fn metrics(State(app): State<Arc<App>>) -> Result<Response, Api
     let is_ready = diagnosis::not_ready(&app.runtime).await?.is_none();
     let stalled_for = diagnosis::transfer_stalled_for(&app.runtime).await?;
     let indexed_ppm = diagnosis::indexed_ppm(&app.runtime).await?;
+    let regions = regions::statuses(&app.runtime).await?;
     // One scrape at a time, because sampled metrics are reset and then set again.
     let _turn = app.scraping.lock().await;
     let to = &app.metrics.looked_up;
     to.diagnosis.ready.set(i64::from(is_ready));
     to.diagnosis.transfer_stalled.set(gauged(stalled_for.as_secs()));
     to.diagnosis.key_index.set(percent(indexed_ppm.unwrap_or(0)) / 100.0);
+    write_regions(&regions, to);
     control.write(to);
     ShardNumbers::write(&shards, to);
     for (state, ppm, keys) in served.amounts() {
@@ -144,6 +148,16 @@ impl ShardNumbers {
         }
         to.clock_off.set(shards.iter().map(|shard| shard.clock_off_ms).max_by_key(|off| off.abs()).unwrap_or(0));
         to.coordinated.set(gauged(shards.iter().map(|shard| shard.coordinated).sum::<usize>()));
+    }
+}
+
+fn write_regions(regions: &[RegionStatus], to: &LookedUp) {
+    let (pending, lag) = (&to.diagnosis.region_pending, &to.diagnosis.region_lag);
+    pending.reset();
+    lag.reset();
+    for region in regions {
+        pending.with_label_values(&[&region.name]).set(gauged(region.pending_keys));
+        lag.with_label_values(&[&region.name]).set(Duration::from_millis(region.lag_ms).as_secs_f64());
     }
 }
 

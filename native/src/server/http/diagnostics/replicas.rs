@@ -41,9 +41,9 @@ pub(crate) async fn gathered(State(app): State<Arc<App>>, request: Request) -> R
     check_key(request.extensions(), &key)?;
     let (token, routing, at) = (authorization(request.headers()), app.routing().await?, Position::of(&key));
     let preference = routing.rings.reading(at.slice()).ring.preference_list(at);
-    let owners = preference.primaries();
+    let owners: Vec<&NodeId> = routing.rings.owners_by_region(at).flatten().collect();
     let report = |node| app.replica_report(node, &key, token.as_deref());
-    let reports = join_all(owners.iter().map(report)).await;
+    let reports = join_all(owners.iter().copied().map(report).collect::<Vec<_>>()).await;
     let states: Vec<&str> = reports.iter().map(|report| state(report, &reports)).collect();
     // Hints matter only for an owner that is behind.
     let behind = states.iter().filter(|state| **state != "up_to_date").count();
@@ -63,7 +63,7 @@ pub(crate) async fn gathered(State(app): State<Arc<App>>, request: Request) -> R
             hints: hints.filter(|(_, count)| *count > 0).collect(),
         }
     };
-    let replicas = owners.iter().zip(&reports).zip(states).map(replica).collect();
+    let replicas = owners.into_iter().zip(&reports).zip(states).map(replica).collect();
     Ok(response::json(&ReplicasResponse { strategy: routing.config.strategies.of(&key).as_str().into(), replicas }))
 }
 

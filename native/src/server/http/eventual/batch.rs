@@ -26,7 +26,7 @@ use crate::server::http::middleware::{audit, layout_version};
 use crate::server::http::spec::route::Access;
 use crate::server::limits::{BATCH_OPERATIONS_MAX, BATCH_OVERHEAD_BYTES, BATCH_RESPONSE_BYTES_MAX};
 use crate::server::memory::{Account, Exhausted};
-use crate::server::runtime::{ReplyBudget, TimedReply};
+use crate::server::runtime::{Regions, ReplyBudget, TimedReply};
 
 /// The memory of an operation without its value: its request, its reply and its part of the response.
 const OPERATION_BYTES: usize = 2 * 1_024;
@@ -112,7 +112,7 @@ pub(crate) async fn execute(State(app): State<Arc<App>>, request: Request) -> Re
     };
     let planned: Vec<Result<_, ApiError>> = (1..).zip(operations).map(plan).collect();
     crdt::reserve_memory(planned.iter().flatten()).await?;
-    Ok(app.execute_all(planned, &parts).await)
+    Ok(app.execute_all(planned, read.regions, &parts).await)
 }
 
 /// The parts of a request that are needed to format its result.
@@ -138,10 +138,15 @@ impl Submitted {
 
 impl App {
     /// Executes the valid requests, and responds with the result of every operation.
-    async fn execute_all(&self, planned: Vec<Result<CoreRequest, ApiError>>, head: &Parts) -> Response {
+    async fn execute_all(
+        &self,
+        planned: Vec<Result<CoreRequest, ApiError>>,
+        regions: Regions,
+        head: &Parts,
+    ) -> Response {
         let submitted: Vec<_> =
             planned.iter().map(|request| request.as_ref().map(Submitted::of).map_err(Clone::clone)).collect();
-        let (replies, budget) = self.charged_batch(planned.into_iter().flatten().collect()).await;
+        let (replies, budget) = self.charged_batch(planned.into_iter().flatten().collect(), regions).await;
         let mut replies = replies.into_iter();
         let (mut outcomes, mut layout) = (Outcomes::new(submitted.len()), None);
         for submitted in submitted {
@@ -165,7 +170,7 @@ impl App {
                     layout = layout.max(Some(success.layout_version));
                     self.add_success(&submitted, &success, &mut outcomes);
                 }
-                Err(error) => outcomes.add_error(&error),
+                Err(error) => outcomes.add_error(&error.in_regions(regions)),
             }
         }
         let mut response = response::json_response(outcomes.end());
@@ -177,14 +182,18 @@ impl App {
 
     /// Executes requests. If there is no memory for the values that are read, it waits for some and repeats the reads, never
     /// the writes. Returns the replies, and the budget of the reads or the reason why they have none.
-    async fn charged_batch(&self, requests: Vec<CoreRequest>) -> (Vec<TimedReply>, Result<ReplyBudget, Exhausted>) {
+    async fn charged_batch(
+        &self,
+        requests: Vec<CoreRequest>,
+        regions: Regions,
+    ) -> (Vec<TimedReply>, Result<ReplyBudget, Exhausted>) {
         let account = Account::current();
         let is_read = |(_, request): &(usize, &CoreRequest)| matches!(request.operation, Operation::Get);
         let (places, reads): (Vec<usize>, Vec<CoreRequest>) =
             requests.iter().enumerate().filter(is_read).map(|(place, request)| (place, request.clone())).unzip();
         let (mark, mut budget) = (account.spent(), ReplyBudget::new(BATCH_RESPONSE_BYTES_MAX, account.clone()));
         requests.iter().for_each(audit::begin);
-        let mut replies = self.runtime.batch(requests, &budget).await;
+        let mut replies = self.runtime.batch(requests, regions, &budget).await;
         while account.is_refused() {
             for place in &places {
                 *replies[*place].0 = Err(RequestError::Overloaded);
@@ -193,7 +202,7 @@ impl App {
                 return (replies, Err(exhausted));
             }
             budget = ReplyBudget::new(BATCH_RESPONSE_BYTES_MAX, account.clone());
-            for (place, reply) in places.iter().zip(self.runtime.batch(reads.clone(), &budget).await) {
+            for (place, reply) in places.iter().zip(self.runtime.batch(reads.clone(), regions, &budget).await) {
                 replies[*place] = reply;
             }
         }

@@ -30,6 +30,7 @@ use crate::server::http::middleware::access::check_prefix;
 use crate::server::http::spec::route::{Kind, LIMIT, PREFIX, Parameter};
 use crate::server::limits::DELETED_KEYS_MAX;
 use crate::server::memory::{Account, READ_COPIES};
+use crate::server::runtime::Regions;
 
 /// The number of concurrent deletes.
 const DELETED_AT_ONCE: usize = 16;
@@ -216,7 +217,7 @@ impl App {
     async fn delete_found(&self, found: ListedKey, query: &Query, head: &Parts) -> Result<(), ApiError> {
         let request = CoreRequest::write(found.key, None, Some(found.context));
         let (timeout, trace) = (query.timeout()?, single_key::request_id_of(head).map(|name| name.id));
-        self.execute(CoreRequest { timeout, trace, ..request }, head).await?;
+        self.execute(CoreRequest { timeout, trace, ..request }, Regions::Local, head).await?;
         Ok(())
     }
 }

@@ -37,6 +37,7 @@ use crate::server::memory::Account;
 use crate::server::observability::clocks::Clocks;
 use crate::server::observability::trace::{self, RequestName};
 use crate::server::operations;
+use crate::server::runtime::Regions;
 
 /// The path prefix of eventual keys.
 pub(crate) const PREFIX: &str = "/api/v1/data/";
@@ -147,7 +148,7 @@ pub(crate) async fn post(State(app): State<Arc<App>>, request: Request) -> Resul
     let mut change = crdt::parse_change(&body)?;
     change.ttl_s = merge_option(options.ttl_s.map(Some), change.ttl_s, TTL_CONFLICT)?;
     let request = crdt::change_request(key, change, idempotency_key(&head.headers)?)?;
-    app.respond_to_write(options.apply(request, request_id_of(&head)), None, &head).await
+    app.respond_to_write(options.apply(request, request_id_of(&head)), options.regions, None, &head).await
 }
 
 pub(crate) async fn delete(State(app): State<Arc<App>>, request: Request) -> Result<Response, ApiError> {
@@ -173,6 +174,7 @@ pub(crate) struct RequestOptions {
     primaries: Option<u8>,
     timeout: Option<Duration>,
     sloppy: bool,
+    pub(crate) regions: Regions,
     /// The TTL of a written value, in seconds.
     pub(crate) ttl_s: Option<u64>,
 }
@@ -181,18 +183,18 @@ impl RequestOptions {
     pub(crate) fn of_read(query: &Query, replication_factor: u8) -> Result<Self, ApiError> {
         let (quorum, primaries) = (query.quorum("r", replication_factor)?, query.primaries("pr", replication_factor)?);
         let (timeout, sloppy) = (query.timeout()?, query.flag("sloppy")?.unwrap_or(true));
-        Ok(Self { quorum, primaries, timeout, sloppy, ttl_s: None })
+        Ok(Self { quorum, primaries, timeout, sloppy, regions: query.regions()?, ttl_s: None })
     }
 
     pub(crate) fn of_write(query: &Query, replication_factor: u8) -> Result<Self, ApiError> {
         let (quorum, primaries) = (query.quorum("w", replication_factor)?, query.primaries("pw", replication_factor)?);
         let (timeout, sloppy) = (query.timeout()?, query.flag("sloppy")?.unwrap_or(true));
-        Ok(Self { quorum, primaries, timeout, sloppy, ttl_s: query.number("ttl_s")? })
+        Ok(Self { quorum, primaries, timeout, sloppy, regions: query.regions()?, ttl_s: query.number("ttl_s")? })
     }
 
     /// Applies these options to a request, and sets the request id that all nodes log.
     pub(crate) fn apply(&self, request: CoreRequest, name: Option<RequestName>) -> CoreRequest {
-        let Self { quorum, primaries, timeout, sloppy, ttl_s } = *self;
+        let Self { quorum, primaries, timeout, sloppy, ttl_s, .. } = *self;
         let trace = name.map(|name| name.id);
         CoreRequest { quorum, primaries, timeout, sloppy, trace, ttl_s: request.ttl_s.or(ttl_s), ..request }
     }
@@ -225,13 +227,18 @@ pub(crate) fn write_request(
 
 impl App {
     /// Executes a write, and records its result in the metrics and logs.
-    pub(crate) async fn execute(&self, request: CoreRequest, head: &Parts) -> Result<Success, ApiError> {
+    pub(crate) async fn execute(
+        &self,
+        request: CoreRequest,
+        regions: Regions,
+        head: &Parts,
+    ) -> Result<Success, ApiError> {
         let is_change = request.change().is_some();
         let (kind, key, begun) = (request.kind(), request.key.clone(), Instant::now());
         audit::begin(&request);
-        let reply = self.runtime.charged_request(request, Some(Account::current())).await;
+        let reply = self.runtime.charged_request(request, regions, Some(Account::current())).await;
         self.record_outcome(head, kind, &key, &reply, begun.elapsed());
-        reply.map_err(|error| ApiError::of_write(error, is_change))
+        reply.map_err(|error| ApiError::of_write(error, is_change).in_regions(regions))
     }
 
     /// Executes and records a read. If there is no memory for its values, waits for memory and retries.
@@ -239,10 +246,10 @@ impl App {
         let (account, begun) = (Account::current(), Instant::now());
         loop {
             let request = options.apply(CoreRequest::get(key.clone()), request_id_of(head));
-            let reply = self.runtime.charged_request(request, Some(account.clone())).await;
+            let reply = self.runtime.charged_request(request, options.regions, Some(account.clone())).await;
             if reply.is_ok() || !account.is_refused() {
                 self.record_outcome(head, OperationKind::Get, key, &reply, begun.elapsed());
-                return Ok(reply?);
+                return reply.map_err(|error| ApiError::from(error).in_regions(options.regions));
             }
             if let Err(exhausted) = account.prepare_retry(0).await {
                 self.record_outcome(head, OperationKind::Get, key, &Err(RequestError::Overloaded), begun.elapsed());
@@ -276,19 +283,21 @@ impl App {
         let context = merge_option(context_header(&head.headers)?, body_options.context, conflict)?;
         let value = put_value.as_ref().map(|put_value| put_value.value.clone());
         let request = write_request(key, value, context, idempotency_key(&head.headers)?)?;
-        self.respond_to_write(options.apply(request, request_id_of(head)), put_value.as_ref(), head).await
+        self.respond_to_write(options.apply(request, request_id_of(head)), options.regions, put_value.as_ref(), head)
+            .await
     }
 
     /// Executes a put, a change or a delete, and builds its response.
     async fn respond_to_write(
         &self,
         request: CoreRequest,
+        regions: Regions,
         put_value: Option<&PutValue<'_>>,
         head: &Parts,
     ) -> Result<Response, ApiError> {
         crdt::reserve_memory([&request]).await?;
         let (key, is_ttl_change) = (request.key.clone(), crdt::is_ttl_change(&request));
-        let success = self.execute(request, head).await?;
+        let success = self.execute(request, regions, head).await?;
         let written = self.write_response(&key, put_value, is_ttl_change, &success);
         let mut response = written.map_or_else(IntoResponse::into_response, Document::into_response);
         add_routing_headers(&success, head, response.headers_mut());

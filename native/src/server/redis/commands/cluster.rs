@@ -106,12 +106,14 @@ fn rank(session: &Session, endpoint: &Endpoint) -> u64 {
     xxh3_64(format!("{} {}", session.client.address.ip().to_canonical(), endpoint.id).as_bytes())
 }
 
-/// Returns the live nodes, the client's primary first. Gossip needs seconds to suspect a crashed node, but its
+/// Returns the live nodes of this region, the client's primary first. Gossip needs seconds to suspect a crashed node, but its
 /// connections break at once. A minority also names the other owners, because clients forget the nodes that it omits.
 async fn endpoints(service: &Service, session: &Session) -> Result<Vec<Endpoint>, Error> {
     let members = service.runtime.node(|node| {
+        let remote = node.remote_members();
         let members = node.membership().members().map(|known| known.member.clone());
         members
+            .filter(|member| !remote.contains(&member.node))
             .filter(|member| member.state == State::Alive || node.rings().layout().is_owner(&member.node))
             .collect::<Vec<_>>()
     });

@@ -10,6 +10,7 @@ use quorate_core::hash::Slice;
 use quorate_core::id::NodeId;
 use quorate_core::layout::{Active, Rings};
 use quorate_core::membership::State;
+use quorate_core::node::Node;
 use quorate_core::transaction::{StrongKey, StrongQuery, StrongRequest};
 use quorate_redis::key::PREFIX;
 
@@ -54,7 +55,8 @@ impl Quorum {
     async fn is_reachable(&self) -> Result<bool, NoResponse> {
         let (nodes, rings) = self.reachable_nodes().await?;
         if self.port == Port::Eventual {
-            return Ok(!rings.layout().is_empty() && Slice::all().any(|slice| can_serve(&rings, slice, nodes.len())));
+            let local = nodes.difference(&self.runtime.node(Node::remote_members).await?).count();
+            return Ok(!rings.layout().is_empty() && Slice::all().any(|slice| can_serve(&rings, slice, local)));
         }
         let status = self.runtime.strong_status().await?;
         let voters = status.seats.iter().filter(|member| member.votes);
@@ -88,7 +90,7 @@ impl Quorum {
 
 /// Returns true if this many nodes suffice for a read or a write of a slice. A write needs a quorum in each of its layouts.
 fn can_serve(rings: &Rings, slice: Slice, nodes: usize) -> bool {
-    let quorums = |active: &Active| active.replication().among(active.layout.len());
+    let quorums = |active: &Active| active.replication().among(active.ring.owners().len());
     nodes >= quorums(rings.reading(slice)).r.get().into()
         || rings.writing(slice).iter().all(|active| nodes >= quorums(active).w.get().into())
 }

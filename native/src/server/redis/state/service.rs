@@ -29,7 +29,7 @@ use crate::server::observability::metrics::Metrics;
 use crate::server::operations::{LoggedOperation, OperationLog};
 use crate::server::redis::limits::EVENTUAL_REQUESTS_MAX;
 use crate::server::redis::port::Port;
-use crate::server::runtime::{ReplyBudget, Runtime};
+use crate::server::runtime::{Regions, ReplyBudget, Runtime};
 use crate::server::security::tokens::Tokens;
 
 const NO_QUORUM: Error =
@@ -210,7 +210,9 @@ impl Service {
     pub(crate) async fn eventual(&self, requests: Vec<Request>, budget: &ReplyBudget) -> Vec<Reply> {
         let mut replies = Vec::with_capacity(requests.len());
         for requests in requests.chunks(EVENTUAL_REQUESTS_MAX) {
-            for (request, (reply, took)) in requests.iter().zip(self.runtime.batch(requests.to_vec(), budget).await) {
+            for (request, (reply, took)) in
+                requests.iter().zip(self.runtime.batch(requests.to_vec(), Regions::Local, budget).await)
+            {
                 let (kind, key) = (request.kind(), &request.key);
                 self.metrics.requested(kind, reply.as_ref().as_ref().err().map(RequestError::code), took);
                 if let Ok(success) = &*reply {
