@@ -415,6 +415,18 @@ tests:
         exp_samples: [{ labels: '{alertname="QuorateStrongRequestsRejected", outcome="disk_full"}', value: 1 }]
       - { expr: ALERTS, eval_time: 30m, exp_samples: [] }
 
+  - name: a region is cut off for ten minutes, beside one that keeps up
+    interval: 1m
+    input_series:
+      - { series: 'quorate_region_lag_seconds{job="quorate", instance="a", region="us"}', values: "0+60x10 1x5" }
+      - { series: 'quorate_region_lag_seconds{job="quorate", instance="a", region="asia"}', values: "2x16" }
+    promql_expr_test:
+      - { expr: ALERTS, eval_time: 4m, exp_samples: [] }
+      - expr: count by (alertname, region) (ALERTS{alertstate="firing"})
+        eval_time: 5m
+        exp_samples: [{ labels: '{alertname="QuorateRegionLagging", region="us"}', value: 1 }]
+      - { expr: ALERTS, eval_time: 12m, exp_samples: [] }
+
   - name: keys with many siblings, as Prometheus 3 stores their bucket
     interval: 1m
     input_series:

@@ -196,6 +196,16 @@ groups:
           manual: docs/operate.md#rebalancing-and-decommissioning
 
       # Prometheus 3 stores the bound 25 as "25.0".
+      - alert: QuorateRegionLagging
+        expr: max by (job, cluster, namespace, region) (quorate_region_lag_seconds) >= 300
+        labels: { severity: warning }
+        annotations:
+          summary: "The region {{ $labels.region }} is {{ $value | humanizeDuration }} behind"
+          description: >-
+            It lacks writes of another region, which would be lost with that one. Check the link, and that its nodes are
+            running and have free disk space.
+          manual: docs/regions.md#lag-and-backlog
+
       - alert: QuorateManySiblings
         expr: |
           increase(quorate_siblings_count[15m])

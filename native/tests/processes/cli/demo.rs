@@ -24,7 +24,7 @@ struct Demo {
 
 impl Demo {
     fn start(root: &Path, nodes: u16, flags: &[&str]) -> Self {
-        let first_port = Ports::TESTS.take(3 * (nodes + 1)).expect("free ports");
+        let first_port = Ports::TESTS.take(3 * (2 * nodes + 1)).expect("free ports");
         let (nodes, port) = (nodes.to_string(), first_port.to_string());
         let mut command = quorate(&["demo", "--nodes", &nodes, "--port", &port, "--keys", "200"]);
         let (child, lines) = spawn_with_lines(command.args(flags).env("TMPDIR", root));
@@ -86,6 +86,16 @@ fn the_demo_loses_no_writes_and_stays_up_until_interrupted() {
     let status = demo.interrupt();
     assert_eq!(status.code(), Some(0), "{}", demo.seen.join("\n"));
     demo.check_nothing_is_left(root.path(), 15);
+}
+
+#[test]
+fn the_demo_with_two_regions_loses_no_writes() {
+    let root = tempfile::tempdir().expect("a directory");
+    let mut demo = Demo::start(root.path(), 3, &["--regions", "2", "--keep"]);
+    for part in ["region us added", "us declared dead", "us restarted and caught up", "Region us: --endpoint"] {
+        demo.wait_line(part);
+    }
+    assert_eq!(demo.interrupt().code(), Some(0), "{}", demo.seen.join("\n"));
 }
 
 #[test]

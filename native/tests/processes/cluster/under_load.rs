@@ -13,13 +13,13 @@ use tokio::runtime::Runtime;
 const PACE: Pace = Pace { clients: 3, pause: Duration::from_millis(10) };
 
 /// Clients that generate load on their own threads.
-struct Clients {
+pub(super) struct Clients {
     runtime: Runtime,
     load: Option<Load>,
 }
 
 impl Clients {
-    fn start(nodes: &[Node]) -> Self {
+    pub(super) fn start(nodes: &[Node]) -> Self {
         let runtime = Runtime::new().expect("threads");
         let load = runtime.block_on(async { Load::start("key", endpoints(nodes), PACE) });
         Self { runtime, load: Some(load) }
@@ -29,15 +29,19 @@ impl Clients {
         self.load.as_ref().expect("the clients are running")
     }
 
+    pub(super) fn set_nodes(&self, nodes: &[Node]) {
+        self.load().set_endpoints(endpoints(nodes));
+    }
+
     /// Waits until `count` more writes have been acknowledged.
-    fn wait_writes(&self, count: usize) {
+    pub(super) fn wait_writes(&self, count: usize) {
         let before = self.load().written().len();
         wait_until("the clients make progress", || self.load().written().len() >= before + count);
     }
 
     /// Stops the clients and reads back every acknowledged write.
     #[track_caller]
-    fn check(mut self, nodes: &[&Node], least: usize) -> Statistics {
+    pub(super) fn check(mut self, nodes: &[&Node], least: usize) -> Statistics {
         let load = self.load.take().expect("the clients are running");
         let endpoints: Vec<Endpoint> = nodes.iter().map(|node| endpoint(node)).collect();
         let (written, statistics, lost) = self.runtime.block_on(async {
@@ -102,7 +106,7 @@ fn a_cluster_keeps_serving_while_it_grows_from_three_nodes_to_six_and_shrinks() 
     clients.wait_writes(100);
     for _ in 0..3 {
         cluster.grow(&[]);
-        clients.load().set_endpoints(endpoints(&cluster.nodes));
+        clients.set_nodes(&cluster.nodes);
         wait_settled(&cluster.nodes.iter().collect::<Vec<_>>());
         clients.wait_writes(20);
     }

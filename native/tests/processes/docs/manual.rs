@@ -50,7 +50,7 @@ fn repository() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).parent().expect("the workspace root").to_owned()
 }
 
-fn read(page: &str) -> String {
+pub(crate) fn read(page: &str) -> String {
     fs::read_to_string(repository().join(page)).expect(page)
 }
 
@@ -198,7 +198,6 @@ fn try_page(page: &str, ports: [u16; 3]) {
     if !has_program("curl") {
         return;
     }
-    let root = tempfile::tempdir().expect("a directory");
     let ports = ports.map(|port| port.to_string());
     let mut script = format!("{PRELUDE}PORTS='{}'\n{}", ports.join(" "), commands(page));
     for (written, port) in PORTS.iter().zip(&ports) {
@@ -206,10 +205,16 @@ fn try_page(page: &str, ports: [u16; 3]) {
             .replace(&format!(":{written}"), &format!(":{port}"))
             .replace(&format!("--port {written}"), &format!("--port {port}"));
     }
+    run_script(page, &script);
+}
+
+/// Runs commands of the manual in a temporary directory.
+pub(crate) fn run_script(page: &str, script: &str) {
+    let root = tempfile::tempdir().expect("a directory");
     let binary = Path::new(env!("CARGO_BIN_EXE_quorate")).parent().expect("a directory").display().to_string();
     let path = format!("{binary}:{}", std::env::var("PATH").unwrap_or_default());
     let mut shell = Command::new("bash");
-    shell.arg("-c").arg(&script).current_dir(root.path()).env("PATH", path);
+    shell.arg("-c").arg(script).current_dir(root.path()).env("PATH", path);
     let output = run_within(PAGE_TIMEOUT, &mut shell);
     let lossy = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
     assert!(output.status.success(), "{page}: {}\n{}\n{script}", lossy(&output.stderr), lossy(&output.stdout));
@@ -255,6 +260,7 @@ fn every_page_with_commands_is_tested() {
         "monitoring.md",
         "playground.md",
         "operate.md",
+        "regions.md",
         "strong-keys.md",
         "tutorial.md",
     ];

@@ -12,7 +12,7 @@ use crate::support::{Cluster, Node, wait_until};
 
 const RELEASES: [&str; 3] = ["490d8f9", "6a3a325", "09c4ff0"];
 /// The fields of a read that a backup preserves.
-const CONTENT: [&str; 5] = ["key", "value", "value_base64", "content_type", "type"];
+pub(crate) const CONTENT: [&str; 5] = ["key", "value", "value_base64", "content_type", "type"];
 /// The further fields that a data directory preserves.
 const VERSION: [&str; 4] = ["revision", "created_revision", "timestamp", "deadline_ms"];
 
@@ -20,7 +20,7 @@ fn directory() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/processes/releases")
 }
 
-fn unpack(release: &str) -> TempDir {
+pub(crate) fn unpack(release: &str) -> TempDir {
     let root = tempfile::tempdir().expect("a directory");
     let file = File::open(directory().join(format!("v{release}/data.tar.gz"))).expect("a fixture");
     tar::Archive::new(flate2::read::GzDecoder::new(file)).unpack(root.path()).expect("an archive");
@@ -39,7 +39,7 @@ fn versions(body: &Value, fields: &[&str]) -> Vec<String> {
 }
 
 /// Reads every key, and compares it with the response of the release.
-fn assert_reads(node: &Node, fixture: &Path, fields: &[&str]) {
+pub(crate) fn assert_reads(node: &Node, fixture: &Path, fields: &[&str]) {
     let text = fs::read(fixture.join("expected.json")).expect("recorded responses");
     let expected: BTreeMap<String, (u16, Value)> = serde_json::from_slice(&text).expect("JSON");
     assert!(expected.values().filter(|(status, _)| *status == 200).count() >= 15);

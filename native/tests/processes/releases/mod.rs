@@ -1,7 +1,7 @@
 //! Compatibility with every release: its stored data, and programs written against its client and core. A release's folder
 //! is named after its commit, and never changes. See "Make a release" in `docs/contributing.md`.
 
-mod data;
+pub(crate) mod data;
 
 use crate::support::Cluster;
 

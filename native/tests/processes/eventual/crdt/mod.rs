@@ -2,7 +2,7 @@
 
 mod clients;
 mod http;
-mod partition;
+pub(crate) mod partition;
 mod retries;
 
 use crate::support::Node;

@@ -2,7 +2,7 @@
 
 #[expect(dead_code, reason = "only the torture test delays links")]
 #[path = "../../../../examples/torture/network.rs"]
-mod network;
+pub(crate) mod network;
 
 use std::collections::BTreeSet;
 use std::io::ErrorKind;

@@ -1,0 +1,218 @@
+//! Regions on real nodes. The commands of `docs/regions.md` run as printed.
+
+use std::path::Path;
+
+use serde_json::{Value, json};
+use tempfile::TempDir;
+
+use super::under_load::{Clients, wait_settled};
+use crate::docs::manual;
+use crate::eventual::crdt::partition::network::{LinkFault, Network};
+use crate::releases::data;
+use crate::support::{Cluster, Node, TIMEOUT, wait_until};
+
+/// Creates the nodes of some regions, named `eu-1` and so on.
+fn create(root: &Path, regions: &[&str], size: usize) -> Vec<Node> {
+    let node = |region: &str, number| Node::new(root, &format!("{region}-{number}"), &["--region", region]);
+    regions.iter().flat_map(|region| (1..=size).map(move |number| node(region, number))).collect()
+}
+
+fn settle(nodes: &[Node]) {
+    nodes.iter().for_each(Node::wait_ready);
+    wait_settled(&nodes.iter().collect::<Vec<_>>());
+}
+
+fn wait_members(node: &Node, count: usize) {
+    node.wait_ready();
+    wait_until("all are members", || node.get("/gossip/members").json()["alive_members"] == count);
+}
+
+/// Starts the nodes, and adds their regions in turn. The first is the home region.
+fn start(nodes: &mut [Node], size: usize, seed: &str) {
+    nodes.iter_mut().for_each(|node| node.start(&[seed.to_owned()]));
+    wait_members(&nodes[0], nodes.len());
+    settle(&nodes[..size]);
+    for first in (size..nodes.len()).step_by(size) {
+        nodes[0]
+            .cli(&["layout", "apply", "--add-region", nodes[first].flag("--region"), "--yes"])
+            .expect("it is added");
+        settle(&nodes[..first + size]);
+    }
+}
+
+fn started(regions: &[&str], size: usize) -> (Vec<Node>, TempDir) {
+    let root = tempfile::tempdir().expect("a directory");
+    let mut nodes = create(root.path(), regions, size);
+    let seed = nodes[0].address();
+    start(&mut nodes, size, &seed);
+    (nodes, root)
+}
+
+/// Runs some of the command blocks of a section of the manual against a node.
+fn run_section(heading: &str, blocks: &[usize], node: &Node) {
+    let page = manual::read("docs/regions.md");
+    let section = page.split("\n## ").find(|section| section.starts_with(heading)).expect(heading);
+    let all: Vec<&str> = section.split("```sh\n").skip(1).filter_map(|rest| rest.split("```").next()).collect();
+    let commands: String = blocks.iter().map(|block| all[*block]).collect();
+    manual::run_script(heading, &format!("set -e; export QUORATE_ENDPOINT={}\n{commands}", node.address()));
+}
+
+/// Returns the last entry of `regions` in a node's status.
+fn last_region(node: &Node) -> Value {
+    node.get("/api/v1/status").json()["regions"].as_array().and_then(|all| all.last().cloned()).unwrap_or_default()
+}
+
+fn wait_delivered(nodes: &[Node]) {
+    let is_empty = |node: &Node| {
+        let status = node.get("/api/v1/status").json();
+        status["regions"].as_array().is_some_and(|all| all.iter().all(|region| region["pending_keys"] == 0))
+    };
+    wait_until("the outboxes are empty", || nodes.iter().all(is_empty));
+}
+
+/// Waits until the strong keys have this many voters in each region.
+fn wait_voters(node: &Node, wanted: &[(&str, usize)]) {
+    wait_until(&format!("the voters are {wanted:?}"), || {
+        let members = node.get("/api/v1/strong/status").json()["seats"].as_array().cloned().unwrap_or_default();
+        let is_in = |member: &Value, region| member["node_id"].as_str().is_some_and(|id| id.starts_with(region));
+        let voters = |region| members.iter().filter(|member| member["votes"] == true && is_in(member, region)).count();
+        wanted.iter().all(|(region, count)| voters(*region) == *count)
+    });
+}
+
+fn strong_put(node: &Node, value: &str) {
+    wait_until("a strong key is written", || node.cli(&["strong", "put", "lock", value]).is_ok());
+}
+
+fn assert_strong(node: &Node, value: &str) {
+    wait_until("a strong key is read", || node.cli(&["strong", "get", "lock"]).is_ok_and(|it| it.trim() == value));
+}
+
+#[test]
+fn a_released_cluster_is_upgraded_gains_a_region_and_gives_one_up_under_load() {
+    let root = data::unpack("09c4ff0");
+    let fixture = root.path().join("stopped-lsm");
+    let flags = ["--strategy", "last:=lww"];
+    let mut cluster = Cluster::start_with(3, &flags, |node| node.directory = fixture.join(&node.id));
+    let clients = Clients::start(&cluster.nodes);
+    let plan = |node: &Node, change| node.post("/api/v1/layout/plan", &change);
+    assert_eq!(plan(&cluster.nodes[0], json!({ "add_region": "us" })).code(), "upgrade_unfinished");
+    wait_until("the upgrade finishes", || cluster.nodes[0].cli(&["upgrade", "finish"]).is_ok());
+
+    let seeds = cluster.addresses();
+    for mut node in create(root.path(), &["us"], 3) {
+        node.add_flags(&flags);
+        node.start(&seeds);
+        cluster.nodes.push(node);
+    }
+    let nodes = &mut cluster.nodes;
+    wait_members(&nodes[0], 6);
+    assert!(nodes[3].wait_rejection().contains("--add-region us"), "{}", nodes[3].wait_rejection());
+    for (change, status, part) in [
+        (json!({ "add_region": "usa" }), 409, "no live member"),
+        (json!({ "add_region": "" }), 400, "region"),
+        (json!({ "remove_region": "default" }), 409, "home region"),
+        (json!({ "home_region": "us" }), 404, "no region us"),
+    ] {
+        let response = plan(&nodes[0], change);
+        assert!(response.status == status && response.message().contains(part), "{response:?}");
+    }
+    run_section("Adding a region", &[0], &nodes[0]);
+    settle(nodes);
+    data::assert_reads(&nodes[3], &fixture, &data::CONTENT);
+    clients.wait_writes(20);
+
+    clients.set_nodes(&nodes[3..]);
+    run_section("Removing a region", &[0], &nodes[3]);
+    nodes[..3].iter_mut().for_each(|node| assert_eq!(node.wait_exit_within(TIMEOUT * 2).code(), Some(0)));
+    settle(&nodes[3..]);
+    clients.wait_writes(20);
+    clients.check(&nodes[3..].iter().collect::<Vec<_>>(), 40);
+    data::assert_reads(&nodes[4], &fixture, &data::CONTENT);
+}
+
+#[test]
+fn both_regions_serve_during_a_partition_and_merge_afterwards() {
+    let (root, runtime) = (tempfile::tempdir().expect("a directory"), tokio::runtime::Runtime::new().expect("threads"));
+    let mut nodes = create(root.path(), &["eu", "us"], 2);
+    let addresses: Vec<_> = nodes.iter().map(|node| node.address().parse().expect("an address")).collect();
+    let network = runtime.block_on(Network::start(&addresses)).expect("proxies");
+    for (index, node) in nodes.iter_mut().enumerate() {
+        node.add_flags(&["--advertise", &network.address(index).to_string()]);
+    }
+    start(&mut nodes, 2, &network.address(0).to_string());
+    let (eu, us) = (&nodes[0], &nodes[2]);
+    assert_eq!(eu.write("deleted?regions=all", &json!(1)).status, 200);
+    assert_eq!(us.read("deleted").json()["value"], 1);
+    assert_eq!(us.get("/api/v1/ring").json()["nodes"].as_array().map(Vec::len), Some(2));
+    assert_eq!(us.get("/api/v1/replicas?key=deleted").json()["replicas"].as_array().map(Vec::len), Some(4));
+
+    for (one, other) in [(0, 2), (0, 3), (1, 2), (1, 3)] {
+        network.link_fault(one, other, LinkFault::Cut);
+        network.link_fault(other, one, LinkFault::Cut);
+    }
+    assert_eq!(us.request("DELETE", "/api/v1/data/deleted", &[], b"").status, 200);
+    for node in [eu, us] {
+        assert_eq!(node.write("cart", &json!(node.id)).status, 200);
+        (0..10).for_each(|_| assert_eq!(node.post("/api/v1/data/visits", &json!({ "add": 1 })).status, 200));
+    }
+    assert!(eu.read("cart?regions=all&timeout_ms=200").status >= 500);
+    wait_until("us lags", || last_region(eu)["alive"] == 0 && last_region(eu)["lag_ms"].as_u64() > Some(0));
+    assert!(eu.metric(r#"quorate_region_pending_keys{region="us"}"#) >= 2);
+    assert!(eu.cli(&["status"]).is_ok_and(|text| text.contains("us: 0 of 2 owners alive")));
+    assert!(nodes.iter().all(|node| node.get("/ready").status == 200));
+
+    network.heal();
+    wait_delivered(&nodes);
+    for node in &nodes {
+        assert_eq!(node.read("visits").json()["value"], 20);
+        assert_eq!(node.read("cart").json()["siblings"].as_array().map(Vec::len), Some(2));
+        assert_eq!(node.read("deleted").status, 404);
+    }
+}
+
+/// Kills the region eu, and follows these steps of the runbook.
+fn lose_eu(regions: [&str; 2], steps: &[usize]) {
+    let (mut nodes, _root) = started(&regions, 3);
+    nodes.sort_by_key(|node| node.id.clone());
+    wait_voters(&nodes[3], &[(regions[0], 3), (regions[1], 2)]);
+    strong_put(&nodes[0], "1");
+    nodes[3..].iter().for_each(|node| assert_strong(node, "1"));
+    nodes[0].cli(&["put", "kept", "1", "--all-regions"]).expect("it is written");
+
+    nodes[..3].iter_mut().for_each(Node::kill);
+    assert_eq!(nodes[3].write("later", &json!(2)).status, 200);
+    nodes[..3].iter().for_each(|lost| nodes[3].wait_status(&lost.id, "dead", TIMEOUT));
+    run_section("A region is lost", steps, &nodes[3]);
+    assert_eq!(nodes[4].get("/api/v1/layout").json()["home_region"], "us");
+    assert_eq!(["kept", "later"].map(|key| nodes[4].read(key).status), [200, 200]);
+    assert_strong(&nodes[4], "1");
+    strong_put(&nodes[5], "2");
+    wait_delivered(&nodes[3..]);
+}
+
+#[test]
+fn the_runbook_recovers_from_the_loss_of_the_home_region() {
+    lose_eu(["eu", "us"], &[0, 1, 2]);
+}
+
+#[test]
+fn the_runbook_recovers_from_the_loss_of_another_region() {
+    lose_eu(["us", "eu"], &[0, 2]);
+}
+
+#[test]
+fn strong_keys_survive_the_loss_of_any_one_of_three_regions() {
+    let (mut nodes, _root) = started(&["eu", "us", "asia"], 2);
+    let seeds: Vec<String> = nodes.iter().map(Node::address).collect();
+    strong_put(&nodes[0], "0");
+    for (round, first) in [0, 2, 4].into_iter().enumerate() {
+        let survivor = (first + 2) % nodes.len();
+        wait_voters(&nodes[survivor], &[("eu", 2), ("us", 2), ("asia", 1)]);
+        nodes[first..first + 2].iter_mut().for_each(Node::kill);
+        assert_strong(&nodes[survivor], &round.to_string());
+        strong_put(&nodes[survivor], &(round + 1).to_string());
+        nodes[first..first + 2].iter_mut().for_each(|node| node.start(&seeds));
+        nodes.iter().for_each(Node::wait_ready);
+    }
+}
