@@ -164,8 +164,12 @@ struct NewKeyProps {
 #[component]
 fn NewKey(NewKeyProps { session, route, on_named }: &NewKeyProps) -> Html {
     let typed = use_state(|| route.prefix.clone());
-    let (keyspace, key, setter, rights) = (route.keyspace, (*typed).clone(), typed.setter(), session.rights.clone());
-    let on_close = on_named.reform(move |is_confirmed: bool| is_confirmed.then(|| Name { keyspace, key: key.clone() }));
+    let (keyspace, setter, rights, field) = (route.keyspace, typed.setter(), session.rights.clone(), use_node_ref());
+    // Enter may come before the last letters have been rendered, so `typed` could be out of date.
+    let input = field.clone();
+    let on_close = on_named.reform(move |is_confirmed: bool| {
+        input.cast::<HtmlInputElement>().filter(|_| is_confirmed).map(|input| Name { keyspace, key: input.value() })
+    });
     let oninput = move |event: InputEvent| {
         let input: HtmlInputElement = event.target_unchecked_into();
         let key = input.value();
@@ -178,7 +182,7 @@ fn NewKey(NewKeyProps { session, route, on_named }: &NewKeyProps) -> Html {
     html! {
         <Dialog title={format!("New {} key", keyspace.name())} confirm={Some(AttrValue::Static("Continue"))} {on_close}>
             <label>{"Name"}
-                <input id="key-name" class="mono" required=true value={(*typed).clone()} {oninput} autocomplete="off"
+                <input id="key-name" ref={field} class="mono" required=true value={(*typed).clone()} {oninput} autocomplete="off"
                     autocapitalize="off" spellcheck="false" />
             </label>
         </Dialog>

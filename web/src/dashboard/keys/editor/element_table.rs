@@ -34,6 +34,8 @@ pub(crate) enum Msg {
     Page(usize),
     /// Change an element.
     Edit(ElementEdit),
+    /// This row was typed in.
+    Typed(usize),
 }
 
 /// The table.
@@ -60,13 +62,17 @@ impl Component for ElementTable {
         match msg {
             Msg::Filter(filter) => (self.filter, self.page, self.current) = (filter, 0, None),
             Msg::Page(page) => self.page = page,
+            Msg::Typed(row) => {
+                self.current = Some(row);
+                return false;
+            }
             Msg::Edit(edit) => {
                 match edit {
                     ElementEdit::Insert(row) => {
                         (self.filter, self.page, self.current) = (String::new(), row / PAGE_ROWS, Some(row));
                         self.focus = Some(".key-elements .current textarea");
                     }
-                    ElementEdit::Type(row, ..) => self.current = Some(row),
+                    ElementEdit::Type(..) => {}
                     ElementEdit::Remove(_) => (self.current, self.focus) = (None, Some(".key-element-rows")),
                 }
                 context.props().dispatch.emit(Action::Element(edit));
@@ -171,9 +177,13 @@ impl ElementTable {
 
 fn field(context: &Context<ElementTable>, row: usize, column: usize, cell: &Cell) -> Html {
     let Props { elements, is_locked, dispatch } = context.props();
-    let oninput = context.link().callback(move |event: InputEvent| {
-        Msg::Edit(ElementEdit::Type(row, column, event.target_unchecked_into::<HtmlTextAreaElement>().value()))
-    });
+    let (link, edit) = (context.link().clone(), dispatch.clone());
+    // The text goes straight to the editor. As a message to this table, Ctrl+Enter could overtake it.
+    let oninput = move |event: InputEvent| {
+        let text = event.target_unchecked_into::<HtmlTextAreaElement>().value();
+        link.send_message(Msg::Typed(row));
+        edit.emit(Action::Element(ElementEdit::Type(row, column, text)));
+    };
     let text = normalized(&cell.text);
     let rows = text.split('\n').count().to_string();
     html! {
