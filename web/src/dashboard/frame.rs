@@ -49,6 +49,7 @@ pub fn Frame(props: &Props) -> Html {
     let health = use_health(session, live);
     // The drawings name the same states as the node table.
     live.snapshot.model.borrow_mut().failures = health.failures();
+    live.snapshot.model.borrow_mut().live_regions = health.regions();
     let verdict = verdict(props, &health);
     let is_signed_in = props.prompt.is_none();
     let page = if is_signed_in { page_name(route) } else { "Sign in" };

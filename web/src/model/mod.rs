@@ -22,6 +22,7 @@ pub mod pacing;
 mod pacing_state;
 pub mod parts;
 pub mod raft_log;
+pub(crate) mod regions;
 mod selection;
 mod snapshot;
 mod stage_view;

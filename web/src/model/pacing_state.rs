@@ -6,6 +6,8 @@ use quorate_core::config::Replication;
 use quorate_core::time::Time;
 use serde::{Deserialize, Serialize};
 
+use super::regions::RegionState;
+
 /// The state of automatic speed, narration and undo.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Pacing {
@@ -24,4 +26,7 @@ pub struct Pacing {
     /// N, R and W in effect, here and in the branch beside. Frames have no field for them.
     pub(crate) replication: Option<Replication>,
     pub(crate) replication_beside: Option<Replication>,
+    /// The regions, if there are several.
+    pub(crate) regions: Vec<RegionState>,
+    pub(crate) regions_beside: Vec<RegionState>,
 }

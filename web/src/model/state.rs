@@ -22,6 +22,7 @@ use super::membership::{SeenState, StateMatrix};
 use super::node_status;
 use super::node_status::{Failures, NodeStatus, Standings, is_reporting};
 use super::pacing_state::Pacing;
+use super::regions::RegionState;
 use super::selection::Selection;
 use super::stage_view::StageView;
 use crate::model::clients::{ANONYMOUS_CLIENT, CLIENTS};
@@ -123,6 +124,8 @@ pub struct Model {
     pub no_strong_keys: Option<String>,
     /// The failed nodes in the health of a live cluster.
     pub(crate) failures: Failures,
+    /// The regions in the health of a live cluster, if there are several.
+    pub(crate) live_regions: Vec<RegionState>,
     /// True for a real cluster, live or recorded. Its clients are anonymous, and faults cannot be injected.
     pub is_real: bool,
     /// True for the branch in the side-by-side view, which has no events.
@@ -333,6 +336,7 @@ impl Model {
             operations: beside.view.operations.iter().map(|seen| (seen.id, seen.clone())).collect(),
             findings: beside.findings.clone(),
             playback: self.playback,
+            pacing: Pacing { regions: self.pacing.regions_beside.clone(), ..Pacing::default() },
             clock: self.clock,
             trace: Trace::of_view(&beside.view),
             view: beside.view.clone(),
@@ -373,11 +377,13 @@ impl Model {
         self.topic.clone().or_else(|| self.key_to_watch()).or_else(latest)
     }
 
-    /// Returns the view state of the selection's key, once it has arrived.
+    /// Returns the view state of the selection's key, once it has arrived. With several regions, it has the placement
+    /// in that of the selected or the latest request.
     #[must_use]
     pub fn watched_key(&self) -> Option<&KeyView> {
         let wanted = self.key_to_watch()?;
-        self.key.as_ref().filter(|key| key.key == wanted)
+        let home = self.key.as_ref().filter(|key| key.key == wanted)?;
+        self.requested_placement(&wanted).or(Some(home))
     }
 
     /// Returns the selected operation.
@@ -531,7 +537,13 @@ impl Model {
     #[must_use]
     pub fn standing(&self, node: &NodeView) -> (NodeStatus, Vec<NodeId>) {
         let known = self.standings.get_or_init(|| node_status::of(&self.view)).get(&node.node).cloned();
-        known.unwrap_or((NodeStatus::Alive, Vec::new()))
+        let (status, suspecters) = known.unwrap_or((NodeStatus::Alive, Vec::new()));
+        // A region that is cut off keeps serving, whatever the others think of its nodes.
+        let is_remote = |other: &NodeId| !self.is_real && self.remote_region(other, &node.node).is_some();
+        let is_cut_off = matches!(status, NodeStatus::Suspected | NodeStatus::Dead)
+            && !suspecters.is_empty()
+            && suspecters.iter().all(is_remote);
+        (if is_cut_off { NodeStatus::Alive } else { status }, suspecters)
     }
 
     /// Returns the displayed time at browser time `wall_ms`.

@@ -20,7 +20,7 @@ impl Kind {
 macro_rules! course {
     ($(demos: $($demo:literal),+; lessons: $($lesson:literal),+; exercises: $($exercise:literal),+;)+) => {
         const LECTURES: [[&[&str]; 3]; 6] = [$([&[$($demo),+], &[$($lesson),+], &[$($exercise),+]]),+];
-        pub(crate) const DEMOS: [(&str, &str); 13] = course!("demos": $($($demo)+)+);
+        pub(crate) const DEMOS: [(&str, &str); 14] = course!("demos": $($($demo)+)+);
         pub(crate) const LESSONS: [(&str, &str); 14] = course!("lessons": $($($lesson)+)+);
         pub(crate) const EXERCISES: [(&str, &str); 10] = course!("exercises": $($($exercise)+)+);
     };
@@ -37,7 +37,7 @@ course! {
     demos: "gossip", "hinted-handoff", "merkle-trees";
         lessons: "framed", "a-note-at-the-neighbours", "one-in-five-hundred";
         exercises: "lost-hint", "no-fsync";
-    demos: "linearizability", "cap";
+    demos: "linearizability", "cap", "regions";
         lessons: "two-hold-one-lock";
         exercises: "empty-replica";
     demos: "raft-elections", "raft-replication";

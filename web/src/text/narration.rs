@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use quorate_core::event::{Event, EventKind, MessageKind, OperationKind};
-use quorate_core::id::NodeId;
+use quorate_core::id::{NodeId, Region};
 use quorate_core::membership::{ChangeCause, ChangeKind, State};
 use quorate_core::sim::{Action, CrashEffect, Step, World};
 use quorate_core::view::{ClusterView, NodeView, OperationView, OutcomeView, ProcessState};
@@ -61,6 +61,9 @@ fn links(steps: &[Step]) -> Option<String> {
 pub(crate) fn event(event: &Event, instant: &[Event], world: &World) -> Option<String> {
     let node = &event.node;
     Some(match &event.kind {
+        EventKind::Sent { to, key: Some(key), .. } if let Some(region) = crossing(event, world) => {
+            format!("{node} sends {key} to {to}, in the region {region}")
+        }
         EventKind::Sent { message: MessageKind::RequestVote, .. } => {
             let campaigns = world.view().raft_activity?.campaigns;
             if campaigns.iter().any(|own| own.candidate == *node && own.is_pre_vote && own.started_at == event.at) {
@@ -101,6 +104,12 @@ pub(crate) fn event(event: &Event, instant: &[Event], world: &World) -> Option<S
         EventKind::Lost { .. } | EventKind::Compared { .. } => describe::event(event),
         _ => return story::alone(event),
     })
+}
+
+/// Returns the other region to which an event sends a write, if it does.
+pub(crate) fn crossing(event: &Event, world: &World) -> Option<Region> {
+    let EventKind::Sent { to, message: MessageKind::HandOff, key: Some(_) } = &event.kind else { return None };
+    world.region_of(to).filter(|region| world.region_of(&event.node).as_ref() != Some(region))
 }
 
 /// Describes the membership once every node's view of it matches the faults.

@@ -105,7 +105,10 @@ pub(super) fn replicas(model: &Model, key: &KeyView) -> Html {
         key.fallbacks.iter().filter(|node| holding(node).is_some()).map(|node| (node, "fallback".to_owned()));
     let is_listed = |node: &NodeId| key.primaries.contains(node) || key.fallbacks.contains(node);
     let others = key.replicas.iter().filter(|replica| !is_listed(&replica.node));
-    let others = others.map(|replica| (&replica.node, "not an owner".to_owned()));
+    let others = others.map(|replica| {
+        let region = key.primaries.first().and_then(|owner| model.remote_region(&replica.node, owner));
+        (&replica.node, region.map_or_else(|| "not an owner".to_owned(), |region| format!("in the region {region}")))
+    });
     let row = |(node, part): (&NodeId, String)| {
         html! {
             <li>

@@ -17,11 +17,13 @@ use self::action_button::menu_buttons;
 use super::story;
 use crate::components::node_disc::disc;
 use crate::model::node_status::is_reporting;
+use crate::model::regions::RegionLink;
 use crate::model::ttl::TtlState;
 use crate::model::{Model, NodeStatus, Selection, Snapshot};
 use crate::text::format;
 use crate::views::common::guarantees;
 use crate::views::common::msg::{Dispatch, select};
+use crate::views::ring::region_link;
 
 /// The inspector's properties.
 #[derive(Clone, PartialEq, Properties)]
@@ -48,6 +50,9 @@ pub fn Inspector(props: &Props) -> Html {
         Selection::Client(name) => {
             let latest = model.operations.values().rfind(|seen| seen.client == *name);
             latest.map(|seen| operation::panel(&model, seen, dispatch))
+        }
+        link @ Selection::Link(..) if let Some(link) = RegionLink::selected(&model, link) => {
+            Some(region_link_panel(&model, link, dispatch))
         }
         Selection::Link(a, b) => Some(link_panel(&model, a, b, dispatch)),
     };
@@ -76,6 +81,8 @@ fn overview(model: &Model, dispatch: &Dispatch, with_requests: &UseStateHandle<b
     let others = rows.filter(|(_, count)| *count > 0).map(|(word, count)| format!("{count} {word}"));
     let others: Vec<_> = others.collect();
     let tokens = ring.tokens.len();
+    let region = ring.owners.first().and_then(|owner| model.region_of(owner));
+    let ring_title = region.map_or_else(|| "ring".into(), |region| format!("ring of {}", region.view.name));
     html! {
         <>
             <p class="eyebrow">{"The cluster"}</p>
@@ -83,7 +90,7 @@ fn overview(model: &Model, dispatch: &Dispatch, with_requests: &UseStateHandle<b
             <p class="sub">{others.join(", ")}</p>
             {story::list(model, dispatch, with_requests)}
             <dl class="facts">
-                <dt>{"ring"}</dt><dd>{format!("{}, layout {}", format::count(tokens, "token"), ring.layout_version)}</dd>
+                <dt>{ring_title}</dt><dd>{format!("{}, layout {}", format::count(tokens, "token"), ring.layout_version)}</dd>
                 if !model.is_real { <dt>{"rebalancing"}</dt><dd>{rebalancing(model)}</dd> }
                 <dt>{"stored replicas"}</dt><dd>{stored_replicas(model)}</dd>
                 if !model.is_real {
@@ -148,6 +155,17 @@ fn link_panel(model: &Model, a: &NodeId, b: &NodeId, dispatch: &Dispatch) -> Htm
                 <dt>{format!("{a} → {b}")}</dt><dd>{link_words(model, there)}</dd>
                 <dt>{format!("{b} → {a}")}</dt><dd>{link_words(model, back)}</dd>
             </dl>
+            {menu_buttons(model, &model.selection, dispatch)}
+        </>
+    }
+}
+
+fn region_link_panel(model: &Model, link: RegionLink<'_>, dispatch: &Dispatch) -> Html {
+    html! {
+        <>
+            <p class="eyebrow">{"Link between regions"}</p>
+            <p class="title">{format!("{} ↔ {}", link.home.view.name, link.remote.view.name)}</p>
+            <p class="sub">{region_link::description(model, link)}{"."}</p>
             {menu_buttons(model, &model.selection, dispatch)}
         </>
     }

@@ -40,9 +40,9 @@ pub(super) fn panel(model: &Model, node: &NodeView, dispatch: &Dispatch) -> Html
         _ if model.is_real => format!("no contact with {}", names(&suspecters)),
         _ => format!("considered down by {}", names(&suspecters)),
     };
-    let ring = &model.view.ring;
-    let owned =
-        ring.tokens.iter().filter(|token| ring.owners.get(usize::from(token.owner)) == Some(&node.node)).count();
+    let owned = model.ring_of(&node.node).map(|ring| {
+        ring.tokens.iter().filter(|token| ring.owners.get(usize::from(token.owner)) == Some(&node.node)).count()
+    });
     // A process that is down has no view of the cluster.
     let (runs, reports) = (node.process == ProcessState::Running, is_reporting(node));
     let name = node.node.clone();
@@ -58,7 +58,8 @@ pub(super) fn panel(model: &Model, node: &NodeView, dispatch: &Dispatch) -> Html
             </p>
             <dl class="facts">
                 <dt>{"keys"}</dt><dd>if reports || !model.is_real { {node.keys} } else { {"unknown"} }</dd>
-                <dt>{"tokens"}</dt><dd>{owned}</dd>
+                if let Some(region) = model.region_of(&node.node) { <dt>{"region"}</dt><dd>{region.view.name.as_str()}</dd> }
+                if let Some(owned) = owned { <dt>{"tokens"}</dt><dd>{owned}</dd> }
                 if reports {
                     <dt>{"layout version"}</dt><dd>{node.layout_version}</dd>
                     <dt>{"incarnation"}</dt><dd>{node.incarnation}</dd>

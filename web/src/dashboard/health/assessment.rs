@@ -71,7 +71,10 @@ fn keys_sentence(report: &Report, [eventual, strong]: [Option<bool>; 2]) -> Stri
         (Some(true), Some(true)) => format!("All strong keys and {} eventual keys {state}{side}", share()),
         (Some(true), _) => format!("{} eventual keys {state}{side}", share()),
         (_, Some(true)) => format!("The strong keys are unavailable{side}"),
-        (Some(false), Some(false)) => format!("All keys are available{}", replication_clause(report)),
+        (Some(false), Some(false)) => {
+            let region = report.region_of(&report.asked_through).map(|region| format!(" in the region {region}"));
+            format!("All keys are available{}{}", region.unwrap_or_default(), replication_clause(report))
+        }
         _ => "Whether all keys are available is unknown".into(),
     };
     format::sentence(&sentence)

@@ -15,7 +15,8 @@ pub mod wording;
 use std::rc::Rc;
 
 use gloo::timers::callback::Timeout;
-use quorate_core::id::NodeId;
+use quorate_client::api::RegionHealth;
+use quorate_core::id::{NodeId, Region};
 use quorate_core::membership::State;
 use yew::prelude::*;
 
@@ -27,6 +28,7 @@ use super::live::Live;
 use super::session::Session;
 use super::verdict::{Level, Verdict};
 use crate::model::node_status::Failures;
+use crate::model::regions::RegionState;
 
 /// The delays of the polls after a node's state has changed, in milliseconds. They keep the title of a hidden tab
 /// current: at once, after an election, and after the errors of the last minute have passed.
@@ -48,6 +50,17 @@ impl Health {
         let states = report.flat_map(|report| report.nodes.iter().map(|(name, member)| (name, report.state(member))));
         let failed = states.filter(|(_, state)| state.has_failed());
         failed.map(|(name, state)| (name.clone(), state)).collect()
+    }
+
+    /// Returns the name and the members of each region, if there are several.
+    pub(super) fn regions(&self) -> Vec<RegionState> {
+        let describe = |region: &RegionHealth| {
+            let nodes = region.nodes.iter().filter_map(|node| NodeId::new(node).ok()).collect();
+            let mut state = RegionState { nodes, ..RegionState::default() };
+            state.view.name = Region::new(&region.status.name).ok()?;
+            Some(state)
+        };
+        self.report.value.iter().flat_map(|report| &report.regions).filter_map(describe).collect()
     }
 
     /// Returns the verdict for the header and the tab's title.

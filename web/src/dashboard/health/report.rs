@@ -3,7 +3,9 @@
 use std::ops::Deref;
 
 pub use quorate_client::api::NodeState;
-use quorate_client::api::{ClusterHealthResponse, MemberHealth, NodeWarning, StorageStatus, WithWarnings};
+use quorate_client::api::{
+    ClusterHealthResponse, HealthDetails, MemberHealth, NodeWarning, RegionHealth, StorageStatus, WithWarnings,
+};
 use serde::Deserialize;
 
 /// The free disk space below which a node is low on space, as in the Prometheus alert `QuorateDiskLow`.
@@ -11,7 +13,7 @@ const FREE_BYTES_MIN: u64 = 2 << 30;
 
 /// The cluster's health, as the serving node reported it.
 #[derive(Debug, Deserialize)]
-#[serde(from = "WithWarnings<ClusterHealthResponse>")]
+#[serde(from = "WithWarnings<HealthDetails>")]
 pub struct Report {
     /// The response, without the nodes in `removed`.
     response: ClusterHealthResponse,
@@ -19,12 +21,21 @@ pub struct Report {
     pub removed: Vec<String>,
     /// The warnings of all members.
     pub warnings: Vec<NodeWarning>,
+    /// The regions, if there are several.
+    pub(crate) regions: Vec<RegionHealth>,
 }
 
 impl From<WithWarnings<ClusterHealthResponse>> for Report {
     fn from(WithWarnings { mut response, warnings, .. }: WithWarnings<ClusterHealthResponse>) -> Self {
         let removed = response.take_removed();
-        Self { response, removed, warnings }
+        Self { response, removed, warnings, regions: Vec::new() }
+    }
+}
+
+impl From<WithWarnings<HealthDetails>> for Report {
+    fn from(WithWarnings { response, warnings, .. }: WithWarnings<HealthDetails>) -> Self {
+        let regions = if response.regions.len() > 1 { response.regions } else { Vec::new() };
+        Self { regions, ..WithWarnings::new(response.health, warnings).into() }
     }
 }
 
@@ -75,10 +86,18 @@ impl Report {
         down.filter_map(|member| member.status_for_s).filter(|age| age + DISCOVERY_S < uptime).collect()
     }
 
-    /// Returns the number of replicas that each eventual key should have.
+    /// Returns the number of replicas that each eventual key should have in the serving node's region.
     #[must_use]
     pub fn replicas(&self) -> Option<usize> {
-        Some(usize::from(self.replication.as_ref()?.n).min(self.layout.as_ref()?.owners.len()))
+        let local = self.regions.iter().find(|region| region.nodes.contains(&self.asked_through));
+        let owners = local.map_or(self.layout.as_ref()?.owners.len(), |region| region.status.owners);
+        Some(usize::from(self.replication.as_ref()?.n).min(owners))
+    }
+
+    /// Returns the name of a member's region, if there are several.
+    pub(crate) fn region_of(&self, node: &str) -> Option<&str> {
+        let region = self.regions.iter().find(|region| region.nodes.iter().any(|member| member == node))?;
+        Some(&region.status.name)
     }
 }
 

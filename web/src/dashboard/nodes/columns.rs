@@ -12,6 +12,7 @@ use crate::text::format;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Column {
     Node,
+    Region,
     State,
     Address,
     Zone,
@@ -24,8 +25,9 @@ pub(super) enum Column {
 }
 
 impl Column {
-    pub(super) const ALL: [Self; 10] = [
+    const ALL: [Self; 11] = [
         Self::Node,
+        Self::Region,
         Self::State,
         Self::Address,
         Self::Zone,
@@ -37,9 +39,15 @@ impl Column {
         Self::Raft,
     ];
 
+    /// Returns the columns for a cluster.
+    pub(super) fn of(report: &Report) -> impl Iterator<Item = Self> {
+        Self::ALL.into_iter().filter(|column| *column != Self::Region || !report.regions.is_empty())
+    }
+
     pub(super) const fn title(self) -> &'static str {
         match self {
             Self::Node => "Node",
+            Self::Region => "Region",
             Self::State => "State",
             Self::Address => "Address",
             Self::Zone => "Zone",
@@ -62,6 +70,7 @@ pub(super) struct Row<'a> {
     pub(super) name: &'a str,
     pub(super) member: &'a MemberHealth,
     pub(super) state: NodeState,
+    region: Option<&'a str>,
     role: Option<String>,
     /// True if the version needs its commit to tell it from that of other nodes.
     shows_commit: bool,
@@ -76,6 +85,7 @@ impl<'a> Row<'a> {
             name,
             member,
             state: report.state(member),
+            region: report.region_of(name),
             role: raft.role(name),
             shows_commit,
         };
@@ -87,6 +97,7 @@ impl<'a> Row<'a> {
         let member = self.member;
         match column {
             Column::Node => Some(self.name.into()),
+            Column::Region => self.region.map(String::from),
             Column::State => Some(match member.status_for_s.filter(|_| self.state.is_down()) {
                 Some(seconds) => format!("{} for {}", self.state.label(), duration(seconds)),
                 None => self.state.label().into(),
@@ -121,13 +132,14 @@ impl<'a> Row<'a> {
 
     /// Returns true if some cell contains each word of the filter.
     pub(super) fn matches(&self, filter: &str) -> bool {
-        let cells = [Column::Node, Column::State, Column::Address, Column::Zone, Column::Version, Column::Raft];
+        let cells =
+            [Column::Node, Column::Region, Column::State, Column::Address, Column::Zone, Column::Version, Column::Raft];
         let text =
             cells.into_iter().filter_map(|column| self.text(column)).collect::<Vec<_>>().join(" ").to_lowercase();
         filter.to_lowercase().split_whitespace().all(|word| text.contains(word))
     }
 
-    /// Orders two rows by a column, and then by name. The state puts problems first, and the disk the fullest.
+    /// Orders two rows by a column, and then by region and name. The state puts problems first, and the disk the fullest.
     pub(super) fn compare(&self, other: &Self, column: Column) -> Ordering {
         let amount = |row: &Self| match column {
             Column::State => Some(2 * row.state as u64 + u64::from(!row.is_problem(Column::Disk))),
@@ -143,7 +155,8 @@ impl<'a> Row<'a> {
         let text = |row: &Self| {
             row.text(column).filter(|_| column != Column::State && !column.is_numeric()).map(|text| natural(&text))
         };
-        (amount(self), text(self), natural(self.name)).cmp(&(amount(other), text(other), natural(other.name)))
+        let key = |row: &Self| (amount(row), text(row), row.region, natural(row.name));
+        key(self).cmp(&key(other))
     }
 }
 

@@ -32,7 +32,8 @@ pub(super) fn view(session: &Session, health: &Health, report: &Report, name: &s
     };
     let cells =
         |columns: &[Column]| columns.iter().map(|column| (column.title(), row.text(*column))).collect::<Vec<Fact>>();
-    let process = [cells(&[Column::Address, Column::Zone, Column::Uptime]), process_facts(row.member)].concat();
+    let region = cells(if report.regions.is_empty() { &[] } else { &[Column::Region] });
+    let process = [region, cells(&[Column::Address, Column::Zone, Column::Uptime]), process_facts(row.member)].concat();
     let store = [cells(&[Column::Share, Column::Keys, Column::Disk]), store_facts(row.member)].concat();
     let cluster = [cells(&[Column::Raft]), cluster_facts(row.member)].concat();
     html! {

@@ -27,8 +27,8 @@ pub fn NodeTable(props: &Props) -> Html {
     let filter = use_state_eq(String::new);
     let Some(report) = &props.report.value else { return Html::default() };
     let is_long = report.nodes.len() > SHORT_TABLE_MAX;
-    let (sorted_by, is_descending) =
-        chosen_order.unwrap_or((if is_long { Column::State } else { Column::Node }, false));
+    let by_name = if report.regions.is_empty() { Column::Node } else { Column::Region };
+    let (sorted_by, is_descending) = chosen_order.unwrap_or((if is_long { Column::State } else { by_name }, false));
     let mut rows = Row::all(report);
     rows.retain(|row| !is_long || row.matches(&filter));
     rows.sort_by(
@@ -57,20 +57,20 @@ pub fn NodeTable(props: &Props) -> Html {
                     <span class="muted" role="status">{format!("{} of {} nodes", rows.len(), report.nodes.len())}</span>
                 </div>
             }
-            {grid("Nodes", Html::from_iter(Column::ALL.map(heading)), rows.iter().map(|found| row(report, found)))}
+            {grid("Nodes", Html::from_iter(Column::of(report).map(heading)), rows.iter().map(|found| row(report, found)))}
         </section>
     }
 }
 
 fn row(report: &Report, row: &Row<'_>) -> Html {
-    let cell = |column: &Column| {
-        let class = classes!(column.is_numeric().then_some("number"), row.is_problem(*column).then_some("is-problem"));
-        html! { <td {class} data-column={column.title()}>{known(row.text(*column))}</td> }
+    let cell = |column: Column| {
+        let class = classes!(column.is_numeric().then_some("number"), row.is_problem(column).then_some("is-problem"));
+        html! { <td {class} data-column={column.title()}>{known(row.text(column))}</td> }
     };
     html! {
         <tr key={row.name} data-node={row.name.to_owned()}>
             <th scope="row">{node_link(report, row.name)}</th>
-            {for Column::ALL[1..].iter().map(cell)}
+            {for Column::of(report).skip(1).map(cell)}
         </tr>
     }
 }

@@ -3,6 +3,7 @@
 mod affected_ranges;
 mod banner;
 mod command;
+mod regions;
 
 use yew::prelude::*;
 
@@ -29,7 +30,7 @@ pub fn OverviewPage(Props { session, health }: &Props) -> Html {
     let report = health.report.value.as_deref();
     html! {<>
         {banner::view(&health.assessment, session)}
-        if let Some(report) = report.filter(|_| health.report.error.is_none()) { {findings(report)} }
+        if let Some(report) = report.filter(|_| health.report.error.is_none()) { {findings(report)} {regions::view(report)} }
         <Charts session={session.clone()} nodes={report.map_or(1, |report| report.members)}
             failure_ages_s={report.map(Report::failure_ages_s).unwrap_or_default()} />
         {stale_notice(health)}

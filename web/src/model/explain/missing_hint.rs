@@ -36,7 +36,7 @@ pub fn explain_missing_hint(model: &Model, write: &OperationView, owner: &NodeId
     }
     let by = write.coordinator.as_ref().unwrap_or(&write.node);
     let question = format!("Why is there no hint for {owner}?");
-    let nodes = model.view.ring.owners.len();
+    let nodes = model.ring_of(owner)?.owners.len();
     if nodes <= usize::from(model.replication().n.get()) {
         let answer = format!("All {nodes} nodes own the key: there is no fallback to store a hint for {owner}.");
         return Some(Explanation { question, answer, steps: Vec::new() });

@@ -24,7 +24,9 @@ pub fn stale(model: &Model, read: &OperationView) -> Option<Explanation> {
     let text = format!("{} wrote {value}; {} stored it.", write.client, format::list(&stored));
     let mut steps = vec![Step::request(write, text)];
     let mut reasons = Vec::new();
-    for voter in &outdated {
+    let origin = model.remote_region(&write.node, &read.node);
+    reasons.extend(origin.map(|region| format!("it was written in {region}, and regions replicate asynchronously")));
+    for voter in outdated.iter().filter(|_| origin.is_none()) {
         let Some(silence) = no_response::of_request(model, root, voter) else { continue };
         reasons.push(format!("{voter} had missed the write because {}", silence.reason.because(silence.at)));
         steps.extend(missed_write::steps(&silence));

@@ -14,7 +14,7 @@ use quorate_core::time::Time;
 use quorate_core::view::{ClusterView, OperationView, OutcomeView};
 
 use crate::model::freshness::{Sight, expires_at};
-use crate::model::{StageView, traffic};
+use crate::model::{StageView, regions, traffic};
 use crate::text::{format, narration};
 
 /// The simulated time for which nothing is skipped after part of a goal is reached: half a minute on screen.
@@ -61,6 +61,8 @@ pub(super) struct Narrator {
     requests: Vec<u64>,
     expiries: Vec<(Time, Key)>,
     check: Option<(Time, Check)>,
+    /// The time of the next look at the outboxes, while a write is on its way to another region.
+    outboxes_due: Option<Time>,
 }
 
 impl Narrator {
@@ -80,11 +82,15 @@ impl Narrator {
     pub(super) fn observe(&mut self, player: &Player, events: &[Event]) -> Option<Notable> {
         let now = player.world().now();
         self.check = self.check.or_else(|| Some((now + CHECK_DELAY, events.iter().find_map(check_after)?)));
+        if events.iter().any(|event| narration::crossing(event, player.world()).is_some()) {
+            self.outboxes_due.get_or_insert(now + CHECK_DELAY);
+        }
         let sentence = (self.actions(player, events))
             .or_else(|| events.iter().find_map(|event| self.event(player, event, events)))
             .or_else(|| self.responses(player))
             .or_else(|| self.expiry(now))
-            .or_else(|| self.settled(player));
+            .or_else(|| self.settled(player))
+            .or_else(|| self.drained(player));
         let progress = self.progress(player);
         sentence.map(|sentence| Notable::Sentence(format!("{}.", format::sentence(&sentence)))).or(progress)
     }
@@ -95,6 +101,10 @@ impl Narrator {
         let is_fault = steps.iter().any(|step| !is_request(step));
         self.narrated.retain(|topic| !is_fault && !matches!(topic, Topic::Request(..)));
         self.await_requests(player);
+        // A write behind a cut link may never have been sent.
+        if regions::has_backlog(player.world()) {
+            self.outboxes_due = Some(player.world().now() + CHECK_DELAY);
+        }
         let sent: Vec<_> = player.operations().filter(|request| request.started_at == steps[0].at).collect();
         if is_fault { narration::actions(steps, events) } else { narration::requests(&sent) }
     }
@@ -133,6 +143,9 @@ impl Narrator {
                 (is_quiet && self.awaits_response()).then_some(request)
             }
             EventKind::Sent { message: Write, .. } | EventKind::Lost { message: Write | Read, .. } => {
+                is_quiet.then_some(request)
+            }
+            EventKind::Sent { .. } if narration::crossing(event, player.world()).is_some() => {
                 is_quiet.then_some(request)
             }
             EventKind::Lost { message: Probe, .. } => (self.view == StageView::Gossip).then_some(cluster),
@@ -186,6 +199,17 @@ impl Narrator {
         let topic = Some(Topic::Sentence(sentence.clone())).filter(|topic| !self.narrated.contains(topic))?;
         self.narrated.push(topic);
         Some(sentence)
+    }
+
+    fn drained(&mut self, player: &Player) -> Option<String> {
+        let world = player.world();
+        self.outboxes_due.take_if(|at| *at <= world.now())?;
+        if regions::has_backlog(world) {
+            self.outboxes_due = Some(world.now() + CHECK_DELAY);
+            return None;
+        }
+        let is_quiet = world.workload().is_none() && regions::has_several(world);
+        is_quiet.then(|| "every region has confirmed the writes of the others, so no backlog is left".into())
     }
 
     fn progress(&mut self, player: &Player) -> Option<Notable> {

@@ -16,6 +16,7 @@ use super::lookahead::{Lookahead, NEAR, is_calm};
 use super::narrator::{Narrator, Notable};
 use super::protocol::{Request, Response};
 use super::undo::{History, Press};
+use crate::model::regions::{self, RegionState};
 use crate::model::{Pacing, StageView, traffic};
 use crate::text::{describe, format};
 
@@ -28,6 +29,8 @@ const READING: [Duration; 3] = [Duration::from_millis(45), Duration::from_millis
 const SHOWN_MAX: Duration = Duration::from_secs(4);
 /// How far a step goes beyond its event, so that new messages have left their node.
 const STEP_OVERSHOOT: Duration = Duration::from_millis(1);
+/// The time that the nodes of a new region get to join, before the layout admits them.
+const JOINING: Duration = Duration::from_secs(3);
 const BUG_REFUSED: &str =
     "This run has a planted bug, but is shown without it. Only the “Find the bug” exercises run planted bugs.";
 
@@ -36,6 +39,8 @@ pub struct Pacer {
     player: Player,
     pacing: Pacing,
     history: History,
+    /// The regions as of the last frame, here and in the branch beside.
+    regions: [Vec<RegionState>; 2],
     view: StageView,
     /// The traffic that an exercise is about; `None` in other runs.
     exercise: Option<Vec<Traffic>>,
@@ -56,6 +61,7 @@ impl Pacer {
             player: Player::new(setting),
             pacing: Pacing { is_auto: true, ..Pacing::default() },
             history: History::default(),
+            regions: Default::default(),
             view: StageView::default(),
             exercise: None,
             is_held: false,
@@ -125,6 +131,11 @@ impl Pacer {
         if let Update::Frame(frame) = &mut update {
             // A skip may take several turns, which is no sign of a slow device.
             frame.playback.behind &= !self.pacing.is_auto;
+            let beside = self.player.world_beside().zip(frame.beside.as_ref());
+            self.regions = [
+                RegionState::all_of(self.player.world(), &frame.view, frame.key.as_ref()),
+                beside.map(|(world, it)| RegionState::all_of(world, &it.view, it.key.as_ref())).unwrap_or_default(),
+            ];
         }
         // In an exercise, resting means that it is the student's turn.
         let is_resting = self.pacing.is_resting && (self.exercise.is_none() || self.is_still());
@@ -135,6 +146,8 @@ impl Pacer {
                 is_resting,
                 replication: Some(self.player.world().replication()),
                 replication_beside: self.player.world_beside().map(World::replication),
+                regions: self.regions[0].clone(),
+                regions_beside: self.regions[1].clone(),
                 ..self.pacing.clone()
             },
         })
@@ -212,10 +225,12 @@ impl Pacer {
         }
     }
 
-    fn act(&mut self, actions: Vec<Action>) {
+    fn act(&mut self, mut actions: Vec<Action>) {
+        let starts = actions.iter().take_while(|action| regions::starts_node(action)).count();
+        let first_start = (1..actions.len()).contains(&starts).then(|| self.start_nodes(actions.drain(..starts)));
         let count = actions.len();
         actions.into_iter().for_each(|action| self.player.command(Command::Act(action)));
-        let first = self.player.applied().len() - count;
+        let first = first_start.unwrap_or_else(|| self.player.applied().len() - count);
         let Some(step) = self.player.applied().get(first) else { return };
         self.history.push(&self.player, Press::Steps(first, Box::new(step.clone())));
         if self.pacing.is_auto {
@@ -224,6 +239,20 @@ impl Pacer {
             self.arrive(&mut lookahead);
             self.lookahead = Some(lookahead);
         }
+    }
+
+    /// Starts the nodes of a new region, and skips the time in which they join. Returns the index of the first step.
+    fn start_nodes(&mut self, starts: impl ExactSizeIterator<Item = Action>) -> usize {
+        let (count, was_playing) = (starts.len(), self.player.playback().playing);
+        starts.for_each(|action| self.player.command(Command::Act(action)));
+        let first = self.player.applied().len() - count;
+        self.player.command(Command::Play);
+        self.player.turn_by(JOINING, Duration::ZERO, || false);
+        if !was_playing {
+            self.player.command(Command::Pause);
+        }
+        self.reset(self.pacing.is_auto);
+        first
     }
 
     /// Drops the narration, which no longer leads up to the displayed time.

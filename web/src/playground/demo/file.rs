@@ -15,6 +15,7 @@ use super::question::{PaperTask, Question};
 use super::sentence::{self, Variant};
 use crate::model::StageView;
 use crate::model::annotations::Annotations;
+use crate::model::regions::starts_node;
 use crate::playground::lesson::catalog as lessons;
 use crate::views::catalog;
 
@@ -165,8 +166,8 @@ impl Demo {
             let step = self.parse_step(&filled(json), number).map_err(located)?;
             let mut instructions = Vec::new();
             step.run.iter().try_for_each(|json| instruction::parse(json, &mut instructions)).map_err(located)?;
-            for _ in instructions.iter().filter(|next| matches!(next, Instruction::Do(Action::Add | Action::AddApart)))
-            {
+            let adds = |action: &Action| matches!(action, Action::Add | Action::AddApart) || starts_node(action);
+            for _ in instructions.iter().filter(|next| matches!(next, Instruction::Do(action) if adds(action))) {
                 nodes = (nodes + 1).min(Schedule::NODES_MAX);
             }
             // Other steps may be written for other values of the controls.

@@ -6,12 +6,13 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use quorate_core::sim::Setting;
-use quorate_core::sim::player::{Command, Player};
+use quorate_core::sim::player::{Command, Player, Update};
 
 use super::control::Positions;
 use super::file::Demo;
 use super::presenter::Presenter;
 use crate::model::Model;
+use crate::model::regions::RegionState;
 use crate::render::text_box::layout_problems;
 use crate::views::catalog;
 use crate::views::common::drawing::Size;
@@ -120,6 +121,10 @@ impl Rehearsal {
                 self.player.turn(Duration::ZERO, || false);
             }
             while let Some(update) = self.player.update() {
+                if let Update::Frame(frame) = &update {
+                    self.model.pacing.regions =
+                        RegionState::all_of(self.player.world(), &frame.view, frame.key.as_ref());
+                }
                 commands.extend(self.presenter.absorb(update, &mut self.model, 0.0));
             }
         }

@@ -5,7 +5,9 @@ use quorate_core::view::Endpoint;
 
 use super::message::{Message, State, link};
 use super::picture::{Cluster, Route};
+use crate::model::StageView;
 use crate::model::faults::Fault;
+use crate::model::regions::RegionLink;
 use crate::render::area::Area;
 use crate::render::draw_list::{Point, Shape, Style, Token};
 use crate::render::labels::{Line, SHARES, directions};
@@ -88,6 +90,14 @@ impl Cluster<'_> {
         let Some(fault @ Fault::Partition { groups, .. }) = faults.first() else { return Vec::new() };
         let side = |node: &NodeId| groups.iter().position(|group| group.contains(node));
         let Some(largest) = groups.iter().rev().max_by_key(|group| group.len()) else { return Vec::new() };
+        // Between whole regions, the Ring view shows their link as cut instead.
+        let is_whole = |link: RegionLink<'_>| {
+            [link.home, link.remote].iter().all(|it| it.nodes.iter().all(|node| side(node) == side(&it.nodes[0])))
+        };
+        let mut links = RegionLink::all(self.model).peekable();
+        if self.model.stage == StageView::Ring && links.peek().is_some() && links.all(is_whole) {
+            return Vec::new();
+        }
         let mut borders = Vec::new();
         for cells in self.cells.clone().chunk_by_mut(|one, other| one.2 == other.2) {
             if let Route::Circle(..) = cells[0].2 {

@@ -7,6 +7,7 @@ use quorate_core::id::NodeId;
 use quorate_core::time::Time;
 use quorate_core::view::Endpoint;
 
+use crate::model::regions::{is_crossing, is_relay, is_remote};
 use crate::model::trace::{Arrow, End, MessageId, endpoint_name};
 use crate::model::{Model, Selection};
 use crate::render::draw_list::{Style, Token};
@@ -78,7 +79,13 @@ impl Message {
             Endpoint::Client(_) => (Token::Ink3, Token::Ink),
         };
         let is_dropped = matches!(end, End::Lost(_, LossReason::Cut | LossReason::Loss));
-        let label = Label::Beside(format!("{}{}", name(kind), if is_held { ", delayed" } else { "" }), ink);
+        let what = match kind {
+            _ if is_crossing(model, arrow) => "replication",
+            _ if is_relay(model, arrow) => "relay",
+            MessageKind::HandOff if is_remote(model, arrow) => "outbox check",
+            _ => name(kind),
+        };
+        let label = Label::Beside(format!("{what}{}", if is_held { ", delayed" } else { "" }), ink);
         Self { from, to, state, is_dropped, stays: false, style: Style::stroke(colour, 2.0), label, path: None }
     }
 

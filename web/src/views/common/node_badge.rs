@@ -19,7 +19,9 @@ pub fn palette_index(model: &Model, node: &NodeId) -> Option<u8> {
             || model.focus.nodes.contains(node)
             || model.view.handover.as_ref().is_some_and(|rebalancing| rebalancing.synced.contains_key(node))
     };
-    u8::try_from(index % colours).ok().filter(|_| nodes.len() <= colours || stands_out())
+    // Nodes on different rings may share a colour.
+    let rivals = model.region_of(node).filter(|_| !model.is_real).map_or(nodes.len(), |region| region.nodes.len());
+    u8::try_from(index % colours).ok().filter(|_| rivals <= colours || stands_out())
 }
 
 /// Returns a node's colour.

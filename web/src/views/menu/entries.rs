@@ -8,6 +8,7 @@ use quorate_core::sim::{Action, HELD_FOR, MessageFault};
 use super::request::Request;
 use crate::model::fault_tools::Tool;
 use crate::model::faults::{self, Fault, HostFault, link};
+use crate::model::regions::RegionLink;
 use crate::model::trace::{End, MessageId};
 use crate::model::{Model, Selection, StageView};
 
@@ -54,6 +55,9 @@ impl Entry {
 pub(super) fn of(model: &Model, selection: &Selection, request: &Request) -> Vec<Entry> {
     let mut entries = match selection {
         _ if model.is_real || model.is_beside => Vec::new(),
+        _ if let Some(link) = RegionLink::selected(model, selection) => {
+            vec![Entry::new(Section::Main, "Cut", link.cut(model)), Entry::new(Section::Main, "Heal", link.heal(model))]
+        }
         Selection::Node(node) => of_process(model, node).into_iter().chain(of_network(model, node)).collect(),
         Selection::Link(a, b) => of_link(model, a, b),
         Selection::Message(id) => of_message(model, *id),

@@ -18,6 +18,7 @@ use self::request::Request;
 use super::common::msg::{Hold, ViewMsg};
 use super::common::props::StageProps;
 use super::common::sheet::Spot;
+use crate::model::regions::RegionLink;
 use crate::model::{Model, Selection};
 use crate::platform::browser::value_of;
 use crate::text::format;
@@ -29,6 +30,7 @@ pub(crate) fn title(model: &Model, selection: &Selection) -> Option<String> {
         Endpoint::Client(client) => client.clone(),
     };
     match selection {
+        _ if let Some(link) = RegionLink::selected(model, selection) => Some(link.title()),
         Selection::Node(node) => Some(format!("Node {node}")),
         Selection::Link(a, b) => Some(format!("Link {a}–{b}")),
         Selection::Client(client) => Some(format!("Client {client}")),

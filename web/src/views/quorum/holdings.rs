@@ -70,16 +70,22 @@ pub(super) struct Holdings<'a> {
     pub(super) newest: &'a [VersionView],
 }
 
+/// Returns true unless a node is in another region than these owners of a key. Quorums are formed within a region.
+pub(super) fn is_local(model: &Model, key: &KeyView, node: &NodeId) -> bool {
+    key.primaries.first().is_none_or(|owner| model.remote_region(node, owner).is_none())
+}
+
 impl<'a> Holdings<'a> {
     pub(super) fn of(model: &'a Model, key: &'a KeyView) -> Self {
         let on_disk = model.key_on_disk.as_ref();
-        let rows: Vec<(&NodeId, Option<&NodeId>, &[VersionView])> = match on_disk {
+        let mut rows: Vec<(&NodeId, Option<&NodeId>, &[VersionView])> = match on_disk {
             Some(disks) => disks.rows.iter().map(|row| (&row.node, row.hint_for.as_ref(), &row.versions[..])).collect(),
             None => {
                 let reported = key.replicas.iter().filter(|replica| model.runs(&replica.node));
                 reported.map(|replica| (&replica.node, None, &replica.versions[..])).collect()
             }
         };
+        rows.retain(|row| is_local(model, key, row.0));
         let latest = || rows.iter().flat_map(|row| row.2).max_by_key(|version| (version.wall_ms, version.counter));
         let newest = on_disk.map_or_else(|| latest().map_or(&[][..], std::slice::from_ref), |disks| &disks.newest);
         let holding = |(node, hint_for, versions): (&'a NodeId, Option<&'a NodeId>, &'a [VersionView])| {

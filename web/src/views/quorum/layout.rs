@@ -112,6 +112,8 @@ fn choose_columns<'a>(model: &'a Model, scene: &Scene<'_>, capacity: usize) -> V
     let voters = scene.sets().flat_map(|set| set.members.iter().copied());
     let all = model.view.nodes.iter().map(|node| &node.node);
     let candidates = replicas.chain(holders).chain(voters).chain(scene.fallbacks).chain(all);
+    let owner = scene.holdings.replicas.first().map(|replica| replica.node);
+    let candidates = candidates.filter(|node| owner.is_none_or(|owner| model.remote_region(node, owner).is_none()));
     let chosen = distinct_by(candidates, capacity, |node| *node);
     let mut columns: Vec<_> = model.view.nodes.iter().filter(|node| chosen.contains(&&node.node)).collect();
     columns.sort_by_key(|node| !scene.holdings.is_replica(&node.node));

@@ -79,7 +79,7 @@ fn draw(model: &Model, size: Size, now: Time) -> Sheet {
 /// Draws the key on the left, and the faults of the network on the right.
 fn draw_header(list: &mut DrawList, scene: &Scene<'_>, layout: &Layout<'_>, faults: &[Fault]) {
     let (font, width) = (layout.font, layout.right - layout.left);
-    let title = scene.key.map(|key| fit(&format!("Key “{key}”"), font, 600, width / 2.0)).unwrap_or_default();
+    let title = scene.title().map(|title| fit(&title, font, 600, width / 2.0)).unwrap_or_default();
     let free = width - text_width(&title, font, 600) - font;
     list.label(layout.header.at(layout.left, 0.5), title, font, 600, Align::Start, Token::Ink2);
     if !faults.is_empty() {

@@ -5,7 +5,7 @@ use quorate_core::id::{Key, NodeId};
 use quorate_core::time::Time;
 use quorate_core::view::{OperationView, OutcomeView};
 
-use super::holdings::Holdings;
+use super::holdings::{Holdings, is_local};
 use super::messages::{self, Request};
 use super::sets::{Progress, QuorumSet, is_write};
 use crate::model::Model;
@@ -22,6 +22,8 @@ const EVENTS_MAX: usize = 2_000;
 #[derive(Clone, Debug, Default)]
 pub(super) struct Scene<'a> {
     pub(super) key: Option<&'a Key>,
+    /// The region whose replicas are shown, if there are several.
+    pub(super) region: Option<&'a str>,
     pub(super) holdings: Holdings<'a>,
     /// The nodes that do not own the key, in preference list order.
     pub(super) fallbacks: &'a [NodeId],
@@ -43,7 +45,8 @@ impl<'a> Scene<'a> {
     pub(super) fn of(model: &'a Model, now: Time) -> Self {
         let Some(view) = model.watched_key() else { return Self { now, ..Self::default() } };
         let key = &view.key;
-        let all = || model.operations.values().rev().filter(|operation| operation.is_of(key));
+        let is_shown = |operation: &&OperationView| operation.is_of(key) && is_local(model, view, &operation.node);
+        let all = || model.operations.values().rev().filter(is_shown);
         // A request that reached no coordinator has no quorum.
         let coordinated = || all().filter(|operation| operation.outcome.is_none() || !operation.votes.is_empty());
         let write = coordinated().find(|operation| is_write(operation));
@@ -62,6 +65,7 @@ impl<'a> Scene<'a> {
         });
         Self {
             key: Some(key),
+            region: view.primaries.first().and_then(|owner| model.region_of(owner)).map(|it| it.view.name.as_str()),
             holdings: Holdings::of(model, view),
             fallbacks: &view.fallbacks,
             write: write.map(set),
@@ -72,6 +76,12 @@ impl<'a> Scene<'a> {
             since,
             now,
         }
+    }
+
+    /// Names the key, and its region if there are several.
+    pub(super) fn title(&self) -> Option<String> {
+        let region = self.region.map(|region| format!(" in {region}")).unwrap_or_default();
+        Some(format!("Key “{}”{region}", self.key?))
     }
 
     /// Returns the write set and the read set, as far as they exist.

@@ -17,9 +17,9 @@ pub(super) const NO_KEY: [&str; 2] =
 
 /// Returns the text alternative.
 pub(super) fn all(model: &Model, scene: &Scene<'_>) -> Vec<String> {
-    let Some(key) = scene.key else { return vec![NO_KEY[0].into()] };
+    let Some(title) = scene.title() else { return vec![NO_KEY[0].into()] };
     let ([freshness, _], [rule, ..]) = (freshness(model, scene), rule(model, scene));
-    let mut lines = vec![format!("Key “{key}”: {freshness}."), format!("{rule}.")];
+    let mut lines = vec![format!("{title}: {freshness}."), format!("{rule}.")];
     let holders = model.view.nodes.iter().filter(|view| scene.holdings.at(&view.node).next().is_some());
     lines.extend(holders.map(|view| node(model, scene, view)));
     lines.extend(scene.operations.iter().rev().map(|last| operation(model, last)));

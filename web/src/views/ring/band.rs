@@ -36,9 +36,9 @@ struct Range<'a> {
 }
 
 /// Draws the band. `change` is the layout change to mark, with the progress of its animation.
-pub(super) fn draw(cluster: &mut Cluster<'_>, layout: &Layout, change: Option<(&Change<'_>, f64)>) {
+pub(super) fn draw(cluster: &mut Cluster<'_>, ring: &RingView, layout: &Layout, change: Option<(&Change<'_>, f64)>) {
     let Cluster { model, sheet, labels, .. } = cluster;
-    let (ring, width) = (&model.view.ring, layout.outer - layout.inner);
+    let width = layout.outer - layout.inner;
     let arc = |start, end| Shape::Arc { center: layout.center, radius: layout.radius(), start, end };
     let has_discs = model.focus.shows(&TOKENS) && do_discs_fit(ring, layout);
     if ring.tokens.is_empty() || !layers::is_coloured(model) {
@@ -70,7 +70,7 @@ pub(super) fn draw(cluster: &mut Cluster<'_>, layout: &Layout, change: Option<(&
         }
     }
     if model.focus.shows(&TOKENS) {
-        tokens(sheet, labels, model, layout, has_discs);
+        tokens(sheet, labels, model, ring, layout, has_discs);
     } else if !layers::is_coloured(model) {
         let top = layout.center.around(layout.radius(), 0.0);
         sheet.list.label(top, "0", layout.font, 650, Align::Middle, Token::OnSegment);
@@ -121,8 +121,7 @@ fn do_discs_fit(ring: &RingView, layout: &Layout) -> bool {
 }
 
 /// Draws each token as its node's disc, or else as a tick. Tokens that are too dense even for that are left out.
-fn tokens(sheet: &mut Sheet, labels: &mut Labels, model: &Model, layout: &Layout, as_discs: bool) {
-    let ring = &model.view.ring;
+fn tokens(sheet: &mut Sheet, labels: &mut Labels, model: &Model, ring: &RingView, layout: &Layout, as_discs: bool) {
     if TAU * layout.radius() < SEPARATE_MIN * ring.tokens.len() as f64 {
         return;
     }

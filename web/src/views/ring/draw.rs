@@ -5,16 +5,20 @@ use quorate_core::time::Time;
 use super::layers::{KEYS, LINKS, MODULO, MOVES, NODES};
 use super::layout::Layout;
 use super::ownership::{Change, Shares};
-use super::{band, center, charts, facts, keys, large_cluster, modulo, nodes, traffic, walk};
+use super::{band, center, charts, facts, keys, large_cluster, modulo, nodes, regions, traffic, walk};
 use crate::model::Model;
 use crate::views::cluster::{Cluster, Route};
 use crate::views::common::drawing::Size;
 use crate::views::common::sheet::Sheet;
 
 /// How far a link bends towards the centre, so that it crosses the band and does not follow it.
-const BEND: f64 = 0.6;
+pub(super) const BEND: f64 = 0.6;
 
 pub(super) fn draw(model: &Model, mut size: Size, now: Time) -> Sheet {
+    // A real node reports only the ring of its own region.
+    if !model.regions().is_empty() && !model.is_real && model.focus.shows(&NODES) && !model.focus.shows(&MODULO) {
+        return regions::draw(model, size, now);
+    }
     let (mut cluster, change) = (Cluster::new(model, size, now, facts::words(model)), Change::of(model));
     let has_nodes = model.focus.shows(&NODES) && !model.focus.shows(&MODULO);
     if !has_nodes {
@@ -24,7 +28,8 @@ pub(super) fn draw(model: &Model, mut size: Size, now: Time) -> Sheet {
         modulo::draw(&mut cluster.sheet, model, size, change.as_ref(), now);
         return cluster.finish();
     }
-    let (layout, shares) = (Layout::of(model, size), Shares::of(&model.view.ring));
+    let ring = &model.view.ring;
+    let (layout, shares) = (Layout::of(model, size), Shares::of(ring));
     let marked = change.as_ref().filter(|_| model.focus.shows(&MOVES));
     let animated = marked.map(|change| (change, change.progress(model, now)));
     cluster.route = Route::Circle(layout.center, BEND);
@@ -32,12 +37,12 @@ pub(super) fn draw(model: &Model, mut size: Size, now: Time) -> Sheet {
     cluster.labels.rings.push((layout.center, layout.inner, layout.outer));
 
     // Labels get their space in the order of the calls.
-    band::draw(&mut cluster, &layout, animated);
+    band::draw(&mut cluster, ring, &layout, animated);
     if model.focus.shows(&KEYS) {
-        keys::draw(&mut cluster.sheet, model, &layout, animated);
+        keys::draw(&mut cluster.sheet, model, ring, &layout, animated);
     }
     if let Some(key) = model.watched_key() {
-        walk::draw(&mut cluster.sheet, &mut cluster.labels, model, &layout, key, now);
+        walk::draw(&mut cluster.sheet, &mut cluster.labels, model, Some(ring), &layout, key, now);
     }
     center::draw(&mut cluster.labels, model, &layout, marked);
     if !layout.is_labelled() {

@@ -1,11 +1,15 @@
 //! The content of the ring in words: the facts that demos quote, and the text alternative.
 
+use quorate_core::time::Time;
+use quorate_core::view::OutcomeView;
+
 use super::center::replica_change;
 use super::layers::MODULO;
 use super::layout::LABELLED_NODES_MAX;
 use super::ownership::{Change, Shares, modulo_owner, percent};
 use super::walk::Walk;
-use crate::model::Model;
+use crate::model::regions::{RegionLink, is_crossing};
+use crate::model::{Model, parts};
 use crate::text::format;
 use crate::views::common::drawing::Facts;
 
@@ -38,7 +42,25 @@ pub(super) fn of(model: &Model) -> Facts {
         facts.set("moved_from", format::list(&Vec::from_iter(change.sources)));
         facts.set("moved_to", format::list(&Vec::from_iter(change.targets)));
     }
+    if !model.regions().is_empty() {
+        add_regions(model, &mut facts);
+    }
     facts
+}
+
+fn add_regions(model: &Model, facts: &mut Facts) {
+    let regions = || model.regions().iter().map(|region| &region.view);
+    facts.set("regions", format::list(&Vec::from_iter(regions().map(|region| &region.name))));
+    facts.set("pending", regions().map(|region| region.pending_keys).sum::<u64>());
+    facts.set("lag_s", regions().map(|region| region.lag.as_secs()).max().unwrap_or(0));
+    facts.set("link", if RegionLink::all(model).any(|link| link.is_cut(model)) { "cut" } else { "up" });
+    let since = model.focus.step_start.unwrap_or(Time::ZERO);
+    let arrows = model.trace.arrows_between(since, model.playback.now);
+    facts.set("crossings", arrows.filter(|arrow| is_crossing(model, arrow)).count());
+    let outcomes = model.operations.values().filter_map(|request| request.outcome.as_ref());
+    facts.set("failed", outcomes.filter(|outcome| matches!(outcome, OutcomeView::Failed { .. })).count());
+    let replicas = model.watched_key().into_iter().flat_map(|key| &key.replicas);
+    facts.set("siblings", replicas.map(|replica| parts::sibling_count(&replica.versions)).min().unwrap_or(0));
 }
 
 /// Describes the drawing: a summary, then a line for each part.
@@ -57,6 +79,8 @@ pub(super) fn words(model: &Model) -> Vec<String> {
     let stored =
         if model.is_real { String::new() } else { format!(", and {}", format::count(keys.len(), "stored key")) };
     let mut words = vec![format!("A hash ring with {} of {nodes}{stored}.", format::count(ring.tokens.len(), "token"))];
+    let region = ring.owners.first().and_then(|owner| model.region_of(owner));
+    words.extend(region.map(|region| format!("It is the ring of the region {}.", region.view.name)));
     let shares = Shares::of(ring);
     let listed = if shares.0.len() <= LABELLED_NODES_MAX {
         shares.0

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::f64::consts::TAU;
 
 use quorate_core::hash::Position;
+use quorate_core::view::RingView;
 
 use super::layers;
 use super::layout::Layout;
@@ -22,7 +23,13 @@ pub(super) fn dot_style(colour: Token, has_moved: bool, radius: f64) -> Style {
 }
 
 /// Draws the dots. `change` is the layout change to mark, with the progress of its animation.
-pub(super) fn draw(sheet: &mut Sheet, model: &Model, layout: &Layout, change: Option<(&Change<'_>, f64)>) {
+pub(super) fn draw(
+    sheet: &mut Sheet,
+    model: &Model,
+    ring: &RingView,
+    layout: &Layout,
+    change: Option<(&Change<'_>, f64)>,
+) {
     let keys = &model.distribution.keys;
     let (first_row, last_row) = (layout.inner * 0.905, layout.track() + layout.inner * 0.06);
     let space = TAU * first_row * (first_row - last_row) / keys.len().clamp(1, DOTS_MAX) as f64;
@@ -43,7 +50,7 @@ pub(super) fn draw(sheet: &mut Sheet, model: &Model, layout: &Layout, change: Op
         rows[index].1 = angle;
         let source = change.and_then(|(change, _)| change.source(hash));
         let has_moved = source.is_some() && change.is_some_and(|(_, progress)| progress > 0.5);
-        let owner = source.filter(|_| !has_moved).or_else(|| owner_at(&model.view.ring, hash));
+        let owner = source.filter(|_| !has_moved).or_else(|| owner_at(ring, hash));
         let colour = owner.filter(|_| is_coloured).map_or(Token::Node2, |owner| owner_style::colour(model, owner));
         let at = layout.center.around(rows[index].0, angle);
         sheet.list.push(Shape::Disc(at, radius), dot_style(colour, has_moved, radius));

@@ -4,6 +4,8 @@ use quorate_core::event::MessageKind;
 
 use crate::model::Model;
 use crate::model::focus::Layer;
+use crate::model::regions::{is_crossing, is_relay};
+use crate::model::trace::Arrow;
 
 /// The nodes round the ring, with their status. It implies [`RANGES`].
 pub(super) const NODES: Layer = Layer { name: "nodes", label: None, is_default: true };
@@ -48,7 +50,10 @@ pub(super) const fn is_request(kind: MessageKind) -> bool {
         || matches!(kind, MessageKind::Hint | MessageKind::StrongRequest | MessageKind::StrongAnswer)
 }
 
-/// Returns true if messages of this kind are drawn.
-pub(super) fn shows_message(model: &Model, kind: MessageKind) -> bool {
-    model.focus.shows(if is_request(kind) { &REQUESTS } else { &BACKGROUND }) && model.focus.shows_message(kind)
+/// Returns true if a message is drawn. A write's way to another region counts as part of its request.
+pub(super) fn shows_message(model: &Model, arrow: &Arrow) -> bool {
+    let (requests, background) = (model.focus.shows(&REQUESTS), model.focus.shows(&BACKGROUND));
+    let serves_request = || is_request(arrow.kind) || is_crossing(model, arrow) || is_relay(model, arrow);
+    (if requests == background || serves_request() { requests } else { background })
+        && model.focus.shows_message(arrow.kind)
 }

@@ -144,7 +144,7 @@ fn divide(model: &Model, size: Size) -> (Area, Option<Area>) {
 }
 
 /// Returns the outer radius and the centre of the largest ring that fits into an area together with its nodes.
-fn fit(area: Area, margin: f64, angles: &[f64], disc: f64, gap: f64) -> (f64, Point) {
+pub(super) fn fit(area: Area, margin: f64, angles: &[f64], disc: f64, gap: f64) -> (f64, Point) {
     let farthest = |of: fn(f64) -> f64| angles.iter().map(|angle| of(*angle)).fold(0.0, f64::max);
     let (up, down, aside) = (farthest(f64::cos), farthest(|angle| -angle.cos()), farthest(f64::sin));
     let reach = |outer: f64, share: f64| outer.max((outer + gap + disc) * share + disc) + margin;

@@ -16,6 +16,10 @@ mod nodes;
 mod owner_style;
 pub mod ownership;
 pub mod rebalancing;
+pub(crate) mod region_link;
+#[cfg(test)]
+mod region_tests;
+mod regions;
 #[cfg(test)]
 mod tests;
 mod traffic;

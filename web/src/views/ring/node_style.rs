@@ -62,14 +62,15 @@ pub fn faces(model: &Model) -> Vec<Face> {
 /// Returns the face of a node.
 #[must_use]
 pub fn face_of(model: &Model, node: &NodeView) -> Face {
-    let key = model.watched_key();
-    let (standing, suspecting) = model.standing(node);
-    let name = &node.node;
+    let key = model.watched_key_at(&node.node);
+    let ((standing, mut suspecting), name) = (model.standing(node), &node.node);
+    suspecting.retain(|other| model.is_real || model.remote_region(other, name).is_none());
     let ailment = model.host_faults(name).next();
     let place = key.and_then(|key| key.primaries.iter().position(|owner| owner == name));
     let replica = place.map_or_else(String::new, |place| format!("replica {}", place + 1));
     let by = if suspecting.len() > 3 { format!("{} others", suspecting.len()) } else { format::list(&suspecting) };
     let is_paused = ailment == Some(HostFault::Paused);
+    let remote = model.region_of(name).filter(|_| model.ring_of(name).is_none() && suspecting.is_empty());
     let (title, detail) = match standing {
         _ if model.failure(name).is_some() => (format::sentence(model.absence(name)), replica),
         NodeStatus::Crashed => ("Crashed".into(), replica),
@@ -81,6 +82,7 @@ pub fn face_of(model: &Model, node: &NodeView) -> Face {
         NodeStatus::Dead => ("Declared dead".into(), format!("by {by}, but running")),
         NodeStatus::Suspected if is_paused => ("Suspected".into(), format!("by {by} · paused")),
         NodeStatus::Alive if is_paused => ("Paused".into(), replica),
+        NodeStatus::Alive if let Some(region) = remote => (format!("In {}", region.view.name), String::new()),
         NodeStatus::Alive if key.is_some() => role(model, name, replica),
         NodeStatus::Alive if suspecting.is_empty() => changing(model, node, ailment),
         NodeStatus::Alive | NodeStatus::Suspected => ("Suspected".into(), format!("by {by}")),

@@ -19,6 +19,18 @@ pub(super) fn draw(cluster: &mut Cluster<'_>, layout: &Layout, shares: &Shares<'
     } else {
         (large_cluster::named(model, layout, shares), large_cluster::disc_radius(layout))
     };
+    draw_at(cluster, layout, shares, places, radius);
+}
+
+/// Places the clients, and the nodes with these indices.
+pub(super) fn draw_at(
+    cluster: &mut Cluster<'_>,
+    layout: &Layout,
+    shares: &Shares<'_>,
+    places: Vec<(usize, Point)>,
+    radius: f64,
+) {
+    let model = cluster.model;
     let has_shares = model.focus.shows(&SHARES) && layout.charts.is_none() && model.watched_key().is_none();
     let mut faces = Vec::new();
     for (view, at) in places.into_iter().map(|(index, at)| (&model.view.nodes[index], at)) {

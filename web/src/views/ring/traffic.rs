@@ -10,6 +10,8 @@ use quorate_core::view::Endpoint;
 
 use super::layers::shows_message;
 use super::layout::Layout;
+use crate::model::regions::{is_crossing, is_remote};
+use crate::model::trace::{Arrow, End};
 use crate::render::draw_list::{Point, Style, Token};
 use crate::render::labels::{Line, directions};
 use crate::text::format;
@@ -31,7 +33,11 @@ pub(super) fn draw(cluster: &mut Cluster<'_>, layout: &Layout) {
         let hint = Message::delivered(holder, owner, style, label);
         cluster.messages.push(Message { path: cluster.path(&hint.from, &hint.to), ..hint });
     }
-    if !cluster.traffic(|arrow| shows_message(model, arrow.kind)) {
+    // The link between two regions stands for their load, and for the routine messages that a cut drops.
+    let is_noise = |arrow: &Arrow| {
+        matches!(arrow.end, End::Lost(..)) && is_remote(model, arrow) && !is_crossing(model, arrow) && !model.is_real
+    };
+    if !cluster.traffic(|arrow| shows_message(model, arrow) && !is_noise(arrow)) {
         return draw_load(cluster, layout);
     }
     for (area, name) in layout.clients.iter().zip(model.clients()) {
@@ -51,7 +57,7 @@ fn draw_load(cluster: &mut Cluster<'_>, layout: &Layout) {
     let window = model.playback.speed.cluster_time(FLOW_WINDOW);
     let mut counts: BTreeMap<(&Endpoint, &Endpoint), (u32, bool)> = BTreeMap::new();
     let recent = model.trace.arrows().filter(|arrow| arrow.sent_at <= now && now.since(arrow.sent_at) <= window);
-    for arrow in recent.filter(|arrow| shows_message(model, arrow.kind)) {
+    for arrow in recent.filter(|arrow| shows_message(model, arrow) && (model.is_real || !is_remote(model, arrow))) {
         let ends = if arrow.from < arrow.to { (&arrow.from, &arrow.to) } else { (&arrow.to, &arrow.from) };
         let (count, has_data) = counts.entry(ends).or_default();
         *count += 1;

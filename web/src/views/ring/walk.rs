@@ -54,11 +54,19 @@ impl<'a> Walk<'a> {
     }
 }
 
-/// Draws the pin of a key, and its walk.
-pub(super) fn draw(sheet: &mut Sheet, labels: &mut Labels, model: &Model, layout: &Layout, key: &KeyView, now: Time) {
+/// Draws the pin of a key, and its walk along the ring if that is given.
+pub(super) fn draw(
+    sheet: &mut Sheet,
+    labels: &mut Labels,
+    model: &Model,
+    ring: Option<&RingView>,
+    layout: &Layout,
+    key: &KeyView,
+    now: Time,
+) {
     let (pin, font) = (angle(key.hash), layout.font);
     let head = layout.center.around(layout.track(), pin);
-    let walk = Walk::of(&model.view.ring, key).filter(|_| model.focus.shows(&WALK));
+    let walk = ring.and_then(|ring| Walk::of(ring, key)).filter(|_| model.focus.shows(&WALK));
     if let Some(walk) = &walk {
         draw_walk(sheet, labels, model, layout, pin, walk);
     }

@@ -105,7 +105,7 @@ pub(super) fn node_classes(model: &Model, selection: &Selection) -> Option<Class
         NodeStatus::Crashed => "crashed",
         NodeStatus::Stopped => "stopped",
     };
-    let replica = model.watched_key().filter(|key| key.primaries.contains(node)).map(|_| "replica");
+    let replica = model.watched_key_at(node).filter(|key| key.primaries.contains(node)).map(|_| "replica");
     let selected = (model.selection == *selection).then_some("selected");
     Some(classes!("node", status, replica, selected, model.marked.contains(node).then_some("marked")))
 }

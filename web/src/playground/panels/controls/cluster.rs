@@ -11,6 +11,7 @@ use crate::components::stage::quorums;
 use crate::model::Model;
 use crate::model::fault_tools::Tool;
 use crate::model::faults::{self, Fault, HostFault};
+use crate::model::regions;
 use crate::playground::command;
 use crate::playground::msg::{Dispatch, Msg, shortcut_item};
 use crate::playground::panels::props::PanelProps;
@@ -31,10 +32,14 @@ pub(crate) fn menu(model: &Model, panel: &PanelProps) -> Html {
         if !faults.is_empty() { <b class="fault-count" title="Active faults">{faults.len()}</b> }
     </>};
     let item = |label, shortcut| shortcut_item(label, shortcut, dispatch);
+    let region_item = |(label, actions): (String, Vec<_>)| {
+        menu::item(&label, "", dispatch.reform(move |_| Msg::View(ViewMsg::Do(actions.clone()))))
+    };
     let content = html! {<>
         if !model.is_real {
             <ul class="active-faults" aria-label="Active faults">{for faults.iter().map(|fault| row(model, fault, dispatch))}</ul>
             {for TOOLS.map(|tool| item(tool.label(), Shortcut::Tool(tool)))}
+            {for regions::changes(model).into_iter().map(region_item)}
             {item(if model.playback.nemesis { "Stop chaos" } else { "Start chaos" }, Shortcut::Nemesis)}
         }
         {item("New run", Shortcut::NewRun)}

@@ -196,7 +196,7 @@ fn lane_head(list: &mut DrawList, model: &Model, lanes: &Lanes, lane: f64, name:
     let head = lanes.head(lane);
     let radius = (lanes.pitch() * 0.4).min(10.5);
     let standing = model.node(name).map(|node| model.standing(node).0);
-    let is_replica = model.watched_key().is_some_and(|key| key.primaries.contains(name));
+    let is_replica = model.watched_key_at(name).is_some_and(|key| key.primaries.contains(name));
     let colour = node_badge::colour(model, name);
     let (style, letter) = match standing {
         Some(NodeStatus::Suspected | NodeStatus::Dead) => {

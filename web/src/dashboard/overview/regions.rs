@@ -1,0 +1,55 @@
+//! The table of regions, with the backlog for each.
+
+use std::time::Duration;
+
+use quorate_client::api::RegionHealth;
+use yew::prelude::*;
+
+use crate::dashboard::grid::grid;
+use crate::dashboard::health::report::Report;
+use crate::dashboard::health::wording::{names, number};
+use crate::text::format;
+
+/// The lag from which a region is marked. A healthy link confirms a write within 2 s.
+const LAGGING: Duration = Duration::from_secs(10);
+
+/// Renders the table. Empty if there is only one region.
+pub(super) fn view(report: &Report) -> Html {
+    let headings = html! {<>
+        <th scope="col">{"Region"}</th>
+        for title in ["Lag", "Pending keys", "Owners alive"] { <th scope="col" class="number">{title}</th> }
+        <th scope="col">{"Nodes"}</th>
+    </>};
+    html! {
+        if let Some(own) = report.region_of(&report.asked_through) {
+            <section class="panel region-table">
+                {grid("Regions", headings, report.regions.iter().map(row))}
+                <p class="muted">
+                    {"Pending keys are writes that the region has yet to confirm, counted once per replica that holds them. "}
+                    {format!("The counts of eventual keys above cover only {own}, the region of {}.", report.asked_through)}
+                </p>
+            </section>
+        }
+    }
+}
+
+fn row(RegionHealth { status, home, nodes, .. }: &RegionHealth) -> Html {
+    let lag = Duration::from_millis(status.lag_ms);
+    let lag_text = match status.pending_keys {
+        0 => "none".into(),
+        _ if lag >= LAGGING => format!("{}, lagging", format::roughly(lag)),
+        _ => format::duration(lag),
+    };
+    let cell = |title: &'static str, is_problem: bool, text: String| {
+        html! { <td class={classes!("number", is_problem.then_some("is-problem"))} data-column={title}>{text}</td> }
+    };
+    html! {
+        <tr key={status.name.clone()} data-region={status.name.clone()}>
+            <th scope="row">{&status.name} if *home { <span class="muted">{" home"}</span> }</th>
+            {cell("Lag", lag >= LAGGING, lag_text)}
+            {cell("Pending keys", lag >= LAGGING, number(status.pending_keys))}
+            {cell("Owners alive", status.alive < status.owners, format!("{} of {}", status.alive, status.owners))}
+            <td data-column="Nodes">{names(nodes)}</td>
+        </tr>
+    }
+}
