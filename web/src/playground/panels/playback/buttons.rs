@@ -52,11 +52,15 @@ fn SpeedChoice(props: &PanelProps) -> Html {
     let (model, select) = (props.snapshot.model.borrow(), use_node_ref());
     let speed = Some(model.playback.speed).filter(|_| !model.pacing.is_auto);
     // Once the user has chosen an option, the `selected` attribute no longer follows the shortcuts.
-    use_effect_with((select.clone(), speed), |(select, speed)| {
-        if let Some(select) = select.cast::<HtmlSelectElement>() {
-            select.set_value(speed.map_or("Auto", format::ratio));
+    // A busy page postpones effects for as long as it stays busy, so only the first render relies on one.
+    let (node, choice) = (select.clone(), speed.map_or("Auto", format::ratio));
+    let show = move || {
+        if let Some(select) = node.cast::<HtmlSelectElement>().filter(|select| select.value() != choice) {
+            select.set_value(choice);
         }
-    });
+    };
+    show();
+    use_effect(show);
     let onchange = props.tell.reform(|event: Event| {
         let chosen = Speed::ALL.into_iter().find(|speed| format::ratio(*speed) == value_of(&event));
         chosen.map_or(Msg::Shortcut(Shortcut::AutoSpeed), Msg::Speed)
