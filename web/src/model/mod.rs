@@ -22,6 +22,7 @@ pub mod pacing;
 mod pacing_state;
 pub mod parts;
 pub mod raft_log;
+mod region_state;
 pub(crate) mod regions;
 mod selection;
 mod snapshot;

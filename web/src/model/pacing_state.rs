@@ -6,7 +6,7 @@ use quorate_core::config::Replication;
 use quorate_core::time::Time;
 use serde::{Deserialize, Serialize};
 
-use super::regions::RegionState;
+use super::region_state::RegionState;
 
 /// The state of automatic speed, narration and undo.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

@@ -7,9 +7,9 @@ use quorate_core::id::{Key, NodeId, Region};
 use quorate_core::layout::RegionChange;
 use quorate_core::limits::REGIONS_MAX;
 use quorate_core::sim::{Action, LayoutChange, RegionAction, Schedule, World};
-use quorate_core::view::{ClusterView, Endpoint, KeyView, LinkView, RegionView, RingView};
-use serde::{Deserialize, Serialize};
+use quorate_core::view::{Endpoint, KeyView, LinkView, RingView};
 
+pub(crate) use super::region_state::{RegionState, has_several};
 use super::trace::Arrow;
 use super::{Model, Selection, StageView, faults};
 
@@ -19,35 +19,6 @@ const NAMES: [&str; 3] = ["us", "asia", "eu"];
 const NEW_NODES: usize = 3;
 /// The time within which a node relays a write from another region.
 const RELAYED_WITHIN: Duration = Duration::from_millis(20);
-
-/// A region. Of a real cluster's, only the name and the nodes are known.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct RegionState {
-    pub(crate) view: RegionView,
-    pub(crate) nodes: Vec<NodeId>,
-    /// The watched key, with its placement in this region.
-    pub(crate) key: Option<KeyView>,
-}
-
-impl RegionState {
-    /// Describes the regions of a simulation, given its view and the watched key; none if there is only one.
-    pub(crate) fn all_of(world: &World, cluster: &ClusterView, watched: Option<&KeyView>) -> Vec<Self> {
-        if !has_several(world) {
-            return Vec::new();
-        }
-        let describe = |view: RegionView| {
-            let nodes = cluster.nodes.iter().map(|seen| seen.node.clone());
-            let nodes = nodes.filter(|node| world.region_of(node).as_ref() == Some(&view.name)).collect();
-            Self { key: watched.and_then(|key| world.key_view_in(&view.name, &key.key)), nodes, view }
-        };
-        world.regions().into_iter().map(describe).collect()
-    }
-}
-
-/// Returns true if the newest layout has several regions.
-pub(crate) fn has_several(world: &World) -> bool {
-    world.layout().is_some_and(|layout| layout.regions().len() > 1)
-}
 
 /// Returns true if some region has yet to confirm a write.
 pub(crate) fn has_backlog(world: &World) -> bool {

@@ -22,7 +22,7 @@ use super::membership::{SeenState, StateMatrix};
 use super::node_status;
 use super::node_status::{Failures, NodeStatus, Standings, is_reporting};
 use super::pacing_state::Pacing;
-use super::regions::RegionState;
+use super::region_state::RegionState;
 use super::selection::Selection;
 use super::stage_view::StageView;
 use crate::model::clients::{ANONYMOUS_CLIENT, CLIENTS};

@@ -4,34 +4,12 @@
 use alloc::vec::Vec;
 use core::time::Duration;
 
-use super::outbox::Queue;
+use super::outbox_queue::{Backlog, Queue};
 use super::{Context, rows};
 use crate::id::Key;
 use crate::storage::{Storage, StorageError};
 use crate::time::WallTime;
 use crate::view::BacklogView;
-
-/// A number of rows, and the earliest of their times.
-#[derive(Clone, Copy, Debug, Default)]
-struct Tally {
-    keys: u64,
-    oldest: Option<WallTime>,
-}
-
-impl Tally {
-    fn add(&mut self, since: WallTime) {
-        self.keys += 1;
-        self.oldest = Some(self.oldest.map_or(since, |oldest| oldest.min(since)));
-    }
-}
-
-/// The rows of one queue.
-#[derive(Clone, Debug, Default)]
-pub(super) struct Backlog {
-    tally: Tally,
-    /// A recount in progress: its last key, and the rows up to that.
-    recount: Option<(Key, Tally)>,
-}
 
 impl<S: Storage> Context<S> {
     pub(super) fn note_queued(&mut self, queue: Queue, key: &Key, since: WallTime) {

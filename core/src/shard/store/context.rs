@@ -5,7 +5,6 @@ use alloc::collections::{BTreeMap, VecDeque};
 use alloc::string::ToString;
 use alloc::sync::Arc;
 
-use super::backlog::Backlog;
 use super::barrier::{Barrier, Deferred};
 use super::by_slice::BySlice;
 use super::gc_backlog::Waiting;
@@ -14,7 +13,7 @@ use super::horizon_rows::{self, Horizons};
 use super::key_index_rows::KeyIndex;
 use super::long_keys::LongKeys;
 use super::marks::{Marks, SyncMark};
-use super::outbox::Queue;
+use super::outbox_queue::{Backlog, Queue};
 use super::slice_tree::SliceTree;
 use super::start::Rows;
 use crate::causality::{Dot, Issuer, SiblingSet, VersionVector};

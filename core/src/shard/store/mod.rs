@@ -23,6 +23,7 @@ mod lost;
 pub(super) mod marks;
 mod objects;
 pub(super) mod outbox;
+mod outbox_queue;
 mod prefetch;
 pub(super) mod probes;
 mod responses;

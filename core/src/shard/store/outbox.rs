@@ -6,8 +6,9 @@ use alloc::vec::Vec;
 use bytes::Bytes;
 
 use super::barrier::RowHash;
+pub(in crate::shard) use super::outbox_queue::Queue;
 use super::{Context, rows};
-use crate::hash::{Position, Slice};
+use crate::hash::Position;
 use crate::id::{Key, NodeId};
 use crate::layout::RegionId;
 use crate::limits;
@@ -15,13 +16,6 @@ use crate::salvage::OUTBOX_ROWS;
 use crate::shard::task::Task;
 use crate::storage::{Batch, PageLimit, Space, Storage, StorageError};
 use crate::time::WallTime;
-
-/// The rows of one slice for one region.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(in crate::shard) struct Queue {
-    pub(in crate::shard) region: RegionId,
-    pub(in crate::shard) slice: Slice,
-}
 
 /// Keys in ring order, each with the time of its oldest undelivered write.
 pub(in crate::shard) type Pending = Vec<(Key, WallTime)>;

@@ -8,6 +8,7 @@ use crate::config::Replication;
 use crate::hash::Position;
 use crate::id::{ActorId, Key, NodeId, Region, Zone};
 use crate::layout::Rings;
+use crate::node::Node;
 use crate::outage::{ByAvailability, Outage};
 use crate::shard::Shard;
 use crate::sim::world::{Host, address_of, true_wall};
@@ -100,7 +101,7 @@ impl World {
 
     /// Returns the home region's rings of the newest layout on any running node.
     fn running_rings(&self) -> Option<Cow<'_, Rings>> {
-        let running = self.cluster.hosts().filter_map(Host::control).map(|node| node.rings());
+        let running = self.cluster.hosts().filter_map(Host::control).map(Node::rings);
         let newest = running.filter(|rings| !rings.layout().is_empty()).max_by_key(|rings| rings.id)?;
         Some(newest.in_region(newest.layout().home()))
     }

@@ -4,23 +4,7 @@ use serde::{Deserialize, Serialize};
 
 use super::health::ClusterHealthResponse;
 use super::layout::LayoutOwner;
-
-/// A region, as one node sees it.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
-#[non_exhaustive]
-pub struct RegionStatus {
-    /// Its name.
-    pub name: String,
-    /// The number of its owners.
-    pub owners: usize,
-    /// The number of those that are alive.
-    pub alive: usize,
-    /// The keys with writes that it has yet to confirm; 0 for the node's own region.
-    pub pending_keys: u64,
-    /// The age of the oldest of those writes, in milliseconds. Confirmation takes 1 to 2 s longer than delivery.
-    pub lag_ms: u64,
-}
+use super::status::RegionStatus;
 
 /// A region, with the pending keys of all members that responded.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

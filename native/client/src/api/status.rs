@@ -6,7 +6,6 @@ use serde::{Deserialize, Serialize};
 
 use super::history::HistoryInterval;
 use super::raft::StrongMember;
-use super::regions::RegionStatus;
 
 /// The status of one node, and of the cluster as that node sees it.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
@@ -352,4 +351,21 @@ pub struct StatusDetails {
     /// The regions of the layout, oldest first.
     #[serde(default)]
     pub regions: Vec<RegionStatus>,
+}
+
+/// A region, as one node sees it.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[non_exhaustive]
+pub struct RegionStatus {
+    /// Its name.
+    pub name: String,
+    /// The number of its owners.
+    pub owners: usize,
+    /// The number of those that are alive.
+    pub alive: usize,
+    /// The keys with writes that it has yet to confirm; 0 for the node's own region.
+    pub pending_keys: u64,
+    /// The age of the oldest of those writes, in milliseconds. Confirmation takes 1 to 2 s longer than delivery.
+    pub lag_ms: u64,
 }

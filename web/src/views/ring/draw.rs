@@ -3,16 +3,13 @@
 use quorate_core::time::Time;
 
 use super::layers::{KEYS, LINKS, MODULO, MOVES, NODES};
-use super::layout::Layout;
+use super::layout::{BEND, Layout};
 use super::ownership::{Change, Shares};
 use super::{band, center, charts, facts, keys, large_cluster, modulo, nodes, regions, traffic, walk};
 use crate::model::Model;
 use crate::views::cluster::{Cluster, Route};
 use crate::views::common::drawing::Size;
 use crate::views::common::sheet::Sheet;
-
-/// How far a link bends towards the centre, so that it crosses the band and does not follow it.
-pub(super) const BEND: f64 = 0.6;
 
 pub(super) fn draw(model: &Model, mut size: Size, now: Time) -> Sheet {
     // A real node reports only the ring of its own region.

@@ -12,6 +12,9 @@ use crate::render::text_box::text_width;
 use crate::views::cluster::{UNCROWDED_MAX, idle_clients};
 use crate::views::common::drawing::Size;
 
+/// How far a link bends towards the centre, so that it crosses the band and does not follow it.
+pub(super) const BEND: f64 = 0.6;
+
 /// Above this many nodes they are condensed to bars, and only notable nodes are named.
 pub const LABELLED_NODES_MAX: usize = 20;
 /// The space outside the band for the bars of a large cluster, in pixels.

@@ -5,9 +5,8 @@ use std::f64::consts::{PI, TAU};
 use quorate_core::id::NodeId;
 use quorate_core::time::Time;
 
-use super::draw::BEND;
 use super::layers::{KEYS, LINKS, REQUESTS};
-use super::layout::{self, Layout};
+use super::layout::{self, BEND, Layout};
 use super::ownership::Shares;
 use super::{band, keys, nodes, region_link, traffic, walk};
 use crate::model::Model;
