@@ -9,9 +9,10 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use quorate_core::planted::PlantedBug;
+use quorate_core::planted::{PlantedBug, RegionBug};
 use quorate_core::sim::{Invariant, Mode, Recorded, Schedule};
 use quorate_protocol::schedules;
+use serde_json::json;
 
 /// A change to the protocol shifts the simulator's random draws, so a planted bug's steps get this many timings.
 const TIMINGS: u64 = 20;
@@ -60,16 +61,18 @@ fn seeds_that_have_failed_violate_no_invariant() {
 #[test]
 fn every_planted_bug_violates_an_invariant_that_holds_without_it() {
     let (mut missed, mut controls) = (Vec::new(), Vec::new());
-    for bug in PlantedBug::ALL.into_iter().filter(|bug| !TESTED_DIRECTLY.contains(bug)) {
-        let name = serde_json::to_value(bug).expect("a name").as_str().expect("text").to_owned();
+    let bugs = PlantedBug::ALL.into_iter().filter(|bug| !TESTED_DIRECTLY.contains(bug)).map(|bug| json!(bug));
+    let region_bugs = RegionBug::ALL.iter().filter(|bug| **bug != RegionBug::RemoveChangedRow).map(|bug| json!(bug));
+    for bug in bugs.chain(region_bugs) {
+        let name = bug.as_str().expect("text").to_owned();
         let Recorded { about, mut schedule, .. } = read(&schedules().with_file_name(format!("planted/{name}.json")));
-        assert_eq!(schedule.setting.planted, Some(bug));
+        assert!(json!(schedule).to_string().contains(&bug.to_string()), "the schedule plants {name}");
         let invariant: Invariant = serde_json::from_value(about.split(':').next().into()).expect(&about);
         let is_detected = (schedule.setting.seed..schedule.setting.seed + TIMINGS).any(|seed| {
             schedule.setting.seed = seed;
             schedule.breaks(invariant).is_some()
         });
-        schedule.setting.planted = None;
+        schedule.remove_bugs();
         if is_detected { controls.push((name, schedule)) } else { missed.push(name) }
     }
     assert!(missed.is_empty(), "no longer detected; search again with `cargo xtask bugs {}`", missed.join(" "));

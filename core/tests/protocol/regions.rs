@@ -243,7 +243,8 @@ fn a_key_that_changes_while_it_is_confirmed_stays_in_the_outbox() {
         })
     };
     let (latency_min, latency_max) = (Duration::from_millis(1), Duration::from_millis(2));
-    let world = cluster(&Setting { network: Network { latency_min, latency_max, ..setting().network }, ..setting() }, 2);
+    let world =
+        cluster(&Setting { network: Network { latency_min, latency_max, ..setting().network }, ..setting() }, 2);
     assert!(!is_ever_lost(&world) && is_ever_lost(&with_bug(world, RegionBug::RemoveChangedRow)));
 }
 

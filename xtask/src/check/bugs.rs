@@ -29,10 +29,25 @@ const QUICK_RUNS: u32 = 60;
 const MANY_ROWS_BUG: &str = "read_whole_slice";
 
 /// Bugs that the swarm does not find, each with the suite and the name of the test that does.
-const DIRECT_TESTS: [(&str, Suite, &str); 2] = [
+const DIRECT_TESTS: [(&str, Suite, &str); 3] = [
     ("drop_early", test::core_units, "shard::tests::transfer::a_former_owner_does_not_drop_early"),
     ("distrust_own_store", test::protocol_tests, "layouts::a_joiner_that_distrusts_its_own_store_never_syncs"),
+    (
+        "remove_changed_row",
+        test::protocol_tests,
+        "regions::a_key_that_changes_while_it_is_confirmed_stays_in_the_outbox",
+    ),
 ];
+/// Bugs in the replication between regions, searched for in the seeds that have regions.
+const REGION_BUGS: [&str; 5] = [
+    "propose_across_regions",
+    "keep_obsolete_rows",
+    "evict_unreachable_region",
+    "delete_in_all_regions",
+    REGION_GC_BUG,
+];
+/// It needs a longer partition than the short runs of `--crdt` have.
+const REGION_GC_BUG: &str = "collect_in_one_region";
 /// Layout bugs, searched for in the swarm that changes the layout about once a second.
 const LAYOUT_BUGS: [&str; 3] = ["two_contents", "vote_after_loss", "fence_late"];
 /// Bugs that appear only when nodes are permanently lost.
@@ -219,6 +234,7 @@ impl BugSearch<'_> {
             (&LOST_NODE_BUGS, "--liveness"),
             (&STRONG_KEY_BUGS, "--strong"),
             (&CRDT_BUGS, "--crdt"),
+            (if self.bug == REGION_GC_BUG { &[] } else { &REGION_BUGS }, "--crdt"),
         ];
         swarms.into_iter().find_map(|(bugs, swarm)| bugs.contains(&self.bug.as_str()).then_some(swarm))
     }
@@ -234,7 +250,8 @@ impl BugSearch<'_> {
         let swarm = self.mode().unwrap_or("ordinary");
         let mut catches = Vec::new();
         let firsts = if self.is_quick { &FIRST_SEEDS[..1] } else { &FIRST_SEEDS };
-        for &first in firsts {
+        let offset = if REGION_BUGS.contains(&bug.as_str()) { sim::REGION_SEEDS_FROM - 1 } else { 0 };
+        for first in firsts.iter().map(|first| first + offset) {
             match self.catch(first)? {
                 Some(found) => {
                     progress.log(&format!("{bug}: {} after {} seeds", found.invariant, found.seeds));
