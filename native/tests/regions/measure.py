@@ -18,6 +18,8 @@ from wan import BYTES_PER_SECOND, Wan, host
 
 NAMES, PORTS = ["eu", "us", "asia"], [8081, 8082, 8083]
 RATE, SECONDS, BACKLOG_KEYS, VALUE_BYTES = 500, 10, 40_000, 1_000
+# All regions share the cores of one machine, so latency at the full rate would measure their contention.
+LIGHT_RATE = 100
 
 
 def wait_until(condition: Callable[[], bool], seconds: float = 300) -> None:
@@ -33,8 +35,10 @@ def random_text() -> str:
 
 
 class Cluster:
-    def __init__(self, binary: str, wan: Wan, root: str) -> None:
-        self.binary, self.wan, self.root, self.processes, self.connections = binary, wan, root, [], {}
+    def __init__(self, binary: str, wan: Wan, root: str, memory: str) -> None:
+        """Only the first region uses the disk at `root`, which it would not share with the others in a deployment."""
+        self.binary, self.wan, self.root, self.memory = binary, wan, root, memory
+        self.processes, self.connections = [], {}
 
     def sites(self) -> range:
         return range(len(self.processes) // len(PORTS))
@@ -62,14 +66,14 @@ class Cluster:
         for port in PORTS:
             name = f"{NAMES[site]}-{port % 10}"
             flags = f"--node-id {name} --region {NAMES[site]} --listen {host(site)} --port {port} --insecure"
-            flags += f" --data-dir {self.root}/{name} --seed-node {host(0)}:{PORTS[0]}"
+            flags += f" --data-dir {self.memory if site else self.root}/{name} --seed-node {host(0)}:{PORTS[0]}"
             with open(f"{self.root}/{name}.log", "w") as log:
-                self.processes.append(self.spawn(site, f"serve {flags}", stderr=log))
+                self.processes.append(self.spawn(site, f"serve {flags}", stderr=log, preexec_fn=lambda: os.nice(10 * site)))
         count = len(self.processes)
         wait_until(lambda: all(it.get("alive_members") == count for it in self.everywhere("/gossip/members")))
         if site:
             command = f"layout apply --add-region {NAMES[site]} --yes --endpoint {host(0)}:{PORTS[0]}"
-            assert self.spawn(0, command, stdout=subprocess.DEVNULL).wait() == 0
+            wait_until(lambda: self.spawn(0, command, stdout=subprocess.DEVNULL).wait() == 0)
         layouts = lambda: self.everywhere("/api/v1/layout")
         wait_until(lambda: all(len(it["owners"]) == count and len(it["active_versions"]) == 1 for it in layouts()))
 
@@ -93,8 +97,9 @@ def result(bench: subprocess.Popen) -> Any:
 
 def measure_latency(cluster: Cluster) -> None:
     for what, share in [("reads", 1), ("writes", 0)]:
-        figures = result(cluster.bench(0, f"--rate {RATE} --for {SECONDS}s --read-share {share}"))
-        print(f"{len(cluster.sites())} region(s), {what}: {json.dumps(figures)}")
+        figures = result(cluster.bench(0, f"--rate {LIGHT_RATE} --for {SECONDS}s --read-share {share}"))
+        assert not figures["failed"], figures
+        print(f"{len(cluster.sites())} region(s), {what}: p50 {figures[what]['p50_us']} µs, p99 {figures[what]['p99_us']} µs")
     cluster.wait_delivered()
 
 
@@ -142,7 +147,7 @@ def measure_partition(cluster: Cluster, seconds: int) -> None:
         assert all(cluster.request(site, "POST", "/api/v1/data/visits", {"add": 1})[0] == 200 for site in sites)
         increments += len(sites)
         memory.append(cluster.resident_megabytes())
-        time.sleep(0.02)
+        time.sleep(0.1)
     print(f"partition of {seconds} s: the largest node has {memory[::len(memory) // 5]} MB")
     before, began = cluster.wan.sent[0][1], time.monotonic()
     cluster.wan.is_cut.value = False
@@ -156,8 +161,8 @@ def measure_partition(cluster: Cluster, seconds: int) -> None:
 
 
 def main(binary: str, regions: int, partition_seconds: int) -> None:
-    with tempfile.TemporaryDirectory() as root:
-        cluster = Cluster(binary, Wan(regions), root)
+    with tempfile.TemporaryDirectory() as root, tempfile.TemporaryDirectory(dir="/dev/shm") as memory:
+        cluster = Cluster(binary, Wan(regions), root, memory)
         try:
             for _ in range(regions):
                 cluster.add_region()

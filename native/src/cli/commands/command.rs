@@ -1,15 +1,18 @@
 //! The client commands, and the output of `quorate members` and `ring`. Reads and writes are in `keys`, events in
 //! `events`, and layout changes in `ownership`.
 
+use std::collections::BTreeMap;
 use std::io;
 use std::path::PathBuf;
 
 use clap::Subcommand;
 use quorate_client::api::{
-    ClusterHealthResponse, GossipMember, GossipMembersResponse, NodeState, RingOwner, RingResponse,
+    ClusterHealthResponse, GossipMember, GossipMembersResponse, LayoutOwners, NodeState, RingOwner, RingResponse,
 };
 use quorate_client::transport::Call;
 use quorate_client::{Quorum, WriteOptions};
+use quorate_core::id::Region;
+use quorate_core::membership::Member;
 use serde_json::json;
 
 use super::crdts::{self, CrdtCommand};
@@ -207,7 +210,7 @@ impl ClientCommand {
 pub async fn run(command: ClientCommand, out: &mut impl io::Write) -> Result<(), ClientError> {
     match command {
         ClientCommand::Get { key, raw, r, all_regions, client } => {
-            keys::get(&client.in_regions(all_regions), key, raw, r, out).await?
+            keys::get(&client.in_regions(all_regions), key, raw, r, out).await?;
         }
         ClientCommand::Put { key, value, raw, ttl, context, w, all_regions, client } => {
             let options = WriteOptions { context: context.map(Into::into), w, ..WriteOptions::default() };
@@ -254,10 +257,29 @@ async fn members(client: &ClientArguments, out: &mut impl io::Write) -> Result<(
     let has_dead = |all: GossipMembersResponse| all.cluster_members.values().any(|member| member.status == "dead");
     let needs_health = !client.json && parsed(&response).is_ok_and(has_dead);
     let health = if needs_health { status::health(client).await.ok() } else { None };
-    show(response, client, out, |members| members_text(members, health.as_ref()))
+    let regions = if client.json { BTreeMap::new() } else { member_regions(parsed(&response).ok(), client).await };
+    show(response, client, out, |members| members_text(members, health.as_ref(), &regions))
 }
 
-fn members_text(members: &GossipMembersResponse, health: Option<&ClusterHealthResponse>) -> String {
+/// Returns each member's region, or nothing if none has announced one. The layout overrides what an owner announces.
+async fn member_regions(members: Option<GossipMembersResponse>, client: &ClientArguments) -> BTreeMap<String, String> {
+    let members = members.into_iter().flat_map(|all| all.cluster_members);
+    let mut regions: BTreeMap<_, _> =
+        members.filter_map(|(id, mut it)| Some((id, it.tags.remove(Member::REGION_TAG)?))).collect();
+    if !regions.is_empty()
+        && let Ok(LayoutOwners { owners, .. }) =
+            client.send(Call::get("/api/v1/layout")).await.and_then(|it| parsed(&it))
+    {
+        regions.extend(owners.into_iter().filter_map(|details| Some((details.owner.node_id, details.region?))));
+    }
+    regions
+}
+
+fn members_text(
+    members: &GossipMembersResponse,
+    health: Option<&ClusterHealthResponse>,
+    regions: &BTreeMap<String, String>,
+) -> String {
     let row = |member: &GossipMember| {
         let GossipMember { node_id, address, status, stopped, incarnation, zone, last_seen, .. } = member.clone();
         let state = health.and_then(|health| Some(health.state(health.nodes.get(&node_id)?)));
@@ -267,10 +289,13 @@ fn members_text(members: &GossipMembersResponse, health: Option<&ClusterHealthRe
             None if status == "dead" => NodeState::Unreachable.label().into(),
             None => status,
         };
-        vec![node_id, address, status, incarnation.to_string(), zone, last_seen]
+        let region = regions.get(&node_id).cloned().unwrap_or_else(|| Region::default().to_string());
+        let cells = [node_id, address, status, incarnation.to_string(), zone, last_seen];
+        cells.into_iter().chain((!regions.is_empty()).then_some(region)).collect()
     };
-    let rows: Vec<_> = members.cluster_members.values().map(row).collect();
-    table::render(&["NODE", "ADDRESS", "STATUS", "INCARNATION", "ZONE", "LAST SEEN"], &rows)
+    let rows: Vec<Vec<String>> = members.cluster_members.values().map(row).collect();
+    let head = ["NODE", "ADDRESS", "STATUS", "INCARNATION", "ZONE", "LAST SEEN", "REGION"];
+    table::render(&head[..head.len() - usize::from(regions.is_empty())], &rows)
 }
 
 fn ring_text(ring: &RingResponse) -> String {

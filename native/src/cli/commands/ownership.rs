@@ -14,7 +14,7 @@ use quorate_client::api::{
 use quorate_client::transport::{Call, Response};
 use quorate_core::config::Strategy;
 use quorate_core::id::{NodeId, Region};
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use serde_json::json;
 
 use crate::cli::remote::arguments::ClientArguments;
@@ -28,6 +28,7 @@ const REPLANS_MAX: u32 = 5;
 
 /// The commands that show or change ownership.
 #[derive(Clone, Debug, Subcommand)]
+#[expect(clippy::large_enum_variant, reason = "a process parses one command")]
 pub enum OwnershipCommand {
     /// Show and change the layout, which assigns keys to nodes.
     #[command(subcommand)]
@@ -279,6 +280,15 @@ fn is_conflict(error: &ClientError) -> bool {
     matches!(error, ClientError::Refused { code, .. } if code == "conflict")
 }
 
+/// The risk of a forced layout.
+#[derive(Deserialize)]
+struct Risk {
+    #[serde(flatten)]
+    keys: LayoutRisk,
+    #[serde(default)]
+    warnings: Vec<String>,
+}
+
 /// Shows the risk that the node reports, and forces the nodes out after confirmation.
 async fn force(lost: Vec<NodeId>, mode: &ChangeMode, out: &mut impl io::Write) -> Result<(), ClientError> {
     let ChangeMode { yes, client } = mode;
@@ -290,8 +300,10 @@ async fn force(lost: Vec<NodeId>, mode: &ChangeMode, out: &mut impl io::Write) -
         return accepted(refusal).map(drop);
     };
     if !client.json {
-        let risk = serde_json::from_str(risk.get()).map_err(|error| ClientError::NotUnderstood(error.to_string()))?;
-        out.write_all(risk_text(&risk).as_bytes())?;
+        let risk: Risk =
+            serde_json::from_str(risk.get()).map_err(|error| ClientError::NotUnderstood(error.to_string()))?;
+        out.write_all(risk_text(&risk.keys).as_bytes())?;
+        risk.warnings.iter().try_for_each(|warning| writeln!(out, "  {warning}"))?;
     } else if !yes {
         print_json(risk.get().as_bytes(), out)?;
     }

@@ -33,7 +33,8 @@ pub(super) fn not_applied(node: &Node<Store>, given: &Options) -> [Option<String
         of_cluster("replication-factor", given.replication_factor, n),
         of_cluster("read-quorum", given.read_quorum, r),
         of_cluster("write-quorum", given.write_quorum, w),
-        given.region.as_ref().zip(layout.region_of(id)).and_then(|(given, actual)| of_region(given, &actual)),
+        // A missing setting counts too: a new node with the same settings would not be admitted.
+        layout.region_of(id).and_then(|actual| of_region(&given.region.clone().unwrap_or_default(), &actual)),
         given.zone.as_ref().and_then(|zone| of_owner("zone", id, zone, &role.zone)),
         given.weight.and_then(|weight| of_owner("weight", id, &weight, &role.weight.get())),
         strategies.zip(layout.strategies()).and_then(|(given, actual)| of_strategies(&given, actual)),
@@ -44,9 +45,9 @@ pub(super) fn not_applied(node: &Node<Store>, given: &Options) -> [Option<String
 fn of_region(given: &Region, actual: &Region) -> Option<String> {
     (given != actual).then(|| {
         format!(
-            "--region {given} is not in effect, because the layout has this node in {actual}. Correct the setting, or \
-             run `quorate layout apply --rename-region {actual}={given}`. To move a node to another region, remove it \
-             first"
+            "--region {given} is not in effect, because the layout has this node in {actual}. Set --region {actual}, \
+             also for new nodes, or run `quorate layout apply --rename-region {actual}={given}`. \
+             To move a node to another region, remove it first"
         )
     })
 }

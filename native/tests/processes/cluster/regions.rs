@@ -33,9 +33,8 @@ fn start(nodes: &mut [Node], size: usize, seed: &str) {
     wait_members(&nodes[0], nodes.len());
     settle(&nodes[..size]);
     for first in (size..nodes.len()).step_by(size) {
-        nodes[0]
-            .cli(&["layout", "apply", "--add-region", nodes[first].flag("--region"), "--yes"])
-            .expect("it is added");
+        let add = ["layout", "apply", "--add-region", nodes[first].flag("--region"), "--yes"];
+        wait_until("the region is added", || nodes[0].cli(&add).is_ok());
         settle(&nodes[..first + size]);
     }
 }
@@ -109,6 +108,7 @@ fn a_released_cluster_is_upgraded_gains_a_region_and_gives_one_up_under_load() {
     wait_members(&nodes[0], 6);
     assert!(nodes[3].wait_rejection().contains("--add-region us"), "{}", nodes[3].wait_rejection());
     for (change, status, part) in [
+        (json!({ "replace": { "node-1": "us-1" } }), 409, "--region default"),
         (json!({ "add_region": "usa" }), 409, "no live member"),
         (json!({ "add_region": "" }), 400, "region"),
         (json!({ "remove_region": "default" }), 409, "home region"),
@@ -117,8 +117,13 @@ fn a_released_cluster_is_upgraded_gains_a_region_and_gives_one_up_under_load() {
         let response = plan(&nodes[0], change);
         assert!(response.status == status && response.message().contains(part), "{response:?}");
     }
+    assert!(nodes[0].cli(&["members"]).is_ok_and(|text| text.lines().filter(|row| row.ends_with(" us")).count() == 3));
+    wait_until("it can be added", || plan(&nodes[0], json!({ "add_region": "us" })).status == 200);
     run_section("Adding a region", &[0], &nodes[0]);
     settle(nodes);
+    nodes[0].wait_log("Set --region eu");
+    let emptied = plan(&nodes[0], json!({ "remove": ["us-1", "us-2", "us-3"] }));
+    assert!(emptied.message().contains("--remove-region us"), "{}", emptied.message());
     data::assert_reads(&nodes[3], &fixture, &data::CONTENT);
     clients.wait_writes(20);
 
@@ -183,6 +188,11 @@ fn lose_eu(regions: [&str; 2], steps: &[usize]) {
     nodes[..3].iter_mut().for_each(Node::kill);
     assert_eq!(nodes[3].write("later", &json!(2)).status, 200);
     nodes[..3].iter().for_each(|lost| nodes[3].wait_status(&lost.id, "dead", TIMEOUT));
+    let risk = nodes[3].post("/api/v1/layout/force", &json!({ "lost": ["eu-1", "eu-2", "eu-3"] })).message();
+    assert!(
+        risk.contains("the region eu is removed") && risk.contains("strong force") == (regions[0] == "eu"),
+        "{risk}"
+    );
     run_section("A region is lost", steps, &nodes[3]);
     assert_eq!(nodes[4].get("/api/v1/layout").json()["home_region"], "us");
     assert_eq!(["kept", "later"].map(|key| nodes[4].read(key).status), [200, 200]);

@@ -72,8 +72,17 @@ fn region_changes(body: &ChangesBody) -> Result<Vec<RegionChange>, ApiError> {
 }
 
 /// Rejects changes for a reason that concerns regions, which the owners' response could not describe.
-fn check_regions(node: &Node<Store>, set: &ChangeSet) -> Result<(), ApiError> {
-    let concerns_regions = !set.regions.is_empty() || node.rings().layout().has_several_regions();
+pub(super) fn check_regions(node: &Node<Store>, set: &ChangeSet) -> Result<(), ApiError> {
+    let layout = node.rings().layout();
+    let stays = |owner: &&NodeId| !set.changes.contains(&removal((*owner).clone()));
+    let kept: Vec<Region> = layout.owners().filter(stays).filter_map(|owner| layout.region_of(owner)).collect();
+    if let Some(emptied) = layout.regions().iter().find(|it| layout.has_several_regions() && !kept.contains(it)) {
+        return Err(ApiError::conflict(format!(
+            "the region {emptied} would have no owner left: to give it up, run `quorate layout apply --remove-region \
+             {emptied}`"
+        )));
+    }
+    let concerns_regions = !set.regions.is_empty() || layout.has_several_regions();
     match concerns_regions.then(|| node.plan_all(set)) {
         Some(Err(error @ PlanError::Region(_))) => Err(error.into()),
         _ => Ok(()),
@@ -104,6 +113,13 @@ pub(crate) fn replacement(node: &Node<Store>, old: &NodeId, new: &NodeId) -> Res
     if known.member.state != MemberState::Alive {
         return Err(ApiError::conflict(format!(
             "{new} is not alive, so it cannot replace {old}: start it, then retry"
+        )));
+    }
+    if let Some(region) =
+        node.rings().layout().region_of(old).filter(|it| node.region_of(&known.member).as_ref() != Some(it))
+    {
+        return Err(ApiError::conflict(format!(
+            "{new} is not in the region {region}, so it cannot replace {old}: start it with --region {region}"
         )));
     }
     let change = Change::Replace { old: old.clone(), new: new.clone(), store: known.member.actor };

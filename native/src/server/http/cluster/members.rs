@@ -15,7 +15,7 @@ use quorate_core::membership::Member;
 use quorate_core::node::LayoutRequest;
 use serde::Deserialize;
 
-use super::layout_change::{removal, replacement};
+use super::layout_change::{check_regions, removal, replacement};
 use crate::server::config::{Endpoint, UnitError};
 use crate::server::diagnosis::roster;
 use crate::server::http::App;
@@ -155,6 +155,7 @@ async fn replace(app: &App, old: NodeId, new: Option<NodeId>, address: Option<St
 
 /// Decommissions this node: it hands off its data, and then its process exits.
 pub(crate) async fn leave(State(app): State<Arc<App>>) -> Result<Response, ApiError> {
+    app.runtime.node(|node| check_regions(node, &vec![removal(node.id().clone())].into())).await??;
     let id = app.runtime.leave().await.ok_or_else(ApiError::interrupted)??;
     let leaving =
         LeaveResponse { node_id: app.settings.node_id.to_string(), leaving: true, layout_version: id.version };

@@ -55,7 +55,7 @@ pub(super) fn region_sizes(layout: &Layout) -> impl Iterator<Item = usize> {
     layout.regions().into_iter().map(|region| region_size(layout, &region))
 }
 
-/// Describes the consequences of adding or removing a region.
+/// Describes the consequences of adding a region, or of having two.
 pub(super) fn of_regions(before: &Layout, after: &Layout, Replication { n, .. }: Replication) -> Vec<String> {
     let is_new =
         |region: &Region| after.owners().all(|it| after.region_of(it).as_ref() != Some(region) || !before.is_owner(it));

@@ -5,15 +5,21 @@ use std::fmt;
 
 use quorate_client::api::LayoutRisk;
 use quorate_core::hash::Slice;
-use quorate_core::id::NodeId;
-use quorate_core::layout::{LayoutSnapshot, Rings};
+use quorate_core::id::{NodeId, Region};
+use quorate_core::layout::{Layout, LayoutSnapshot, Rings};
 use serde::Serialize;
 
 use crate::server::http::common::convert::{percent, strings};
 
 /// The data at risk if some owners are declared lost.
 #[derive(Debug, Serialize)]
-pub(crate) struct Risk(LayoutRisk);
+pub(crate) struct Risk {
+    #[serde(flatten)]
+    keys: LayoutRisk,
+    /// The consequences of losing whole regions.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    warnings: Vec<String>,
+}
 
 impl Risk {
     pub(crate) fn of(rings: &Rings, layout_snapshot: &LayoutSnapshot, lost: &[NodeId]) -> Self {
@@ -41,8 +47,22 @@ impl Risk {
         let share = |part: u128| percent(u64::try_from(part * 1_000_000 / all.max(1)).unwrap_or(u64::MAX));
         let (no_copy_left_percent, last_writes_at_risk_percent) = (share(gone), share(doubtful));
         let also_down = strings(layout_snapshot.down().filter(|node| !lost.contains(node)));
-        Self(LayoutRisk { lost: strings(lost), no_copy_left_percent, last_writes_at_risk_percent, also_down })
+        let keys = LayoutRisk { lost: strings(lost), no_copy_left_percent, last_writes_at_risk_percent, also_down };
+        Self { keys, warnings: lost_regions(rings.layout(), lost) }
     }
+}
+
+fn lost_regions(layout: &Layout, lost: &[NodeId]) -> Vec<String> {
+    let kept: Vec<Region> =
+        layout.owners().filter(|it| !lost.contains(it)).filter_map(|it| layout.region_of(it)).collect();
+    let describe = |region: Region| {
+        let home = match region == layout.home_region() {
+            true => "; this node's region becomes the home, and the strong keys may need `quorate strong force`",
+            false => "",
+        };
+        format!("the region {region} is removed: deletes that it had not replicated are lost too{home}")
+    };
+    layout.regions().into_iter().filter(|it| layout.has_several_regions() && !kept.contains(it)).map(describe).collect()
 }
 
 impl fmt::Display for Risk {
@@ -51,9 +71,10 @@ impl fmt::Display for Risk {
             f,
             "without {}, {}% of all keys have no owner left and are lost; {}% may lose their latest acknowledged \
              writes, because a write quorum of their owners is gone; a lost node that still runs is overruled",
-            self.0.lost.join(", "),
-            self.0.no_copy_left_percent,
-            self.0.last_writes_at_risk_percent,
-        )
+            self.keys.lost.join(", "),
+            self.keys.no_copy_left_percent,
+            self.keys.last_writes_at_risk_percent,
+        )?;
+        self.warnings.iter().try_for_each(|warning| write!(f, "; {warning}"))
     }
 }

@@ -53,11 +53,12 @@ struct SentError<'a> {
 }
 
 impl ApiError {
-    /// Explains a missed quorum, whose count of responses covers all of these regions.
+    /// Explains a missed quorum in all regions, whose count of responses says nothing about any one of them.
     pub(crate) fn in_regions(self, regions: Regions) -> Self {
         self.with(|body| {
             if regions == Regions::All && body.code == Failure::QuorumNotMet.code() {
-                body.message += "; regions=all needs that many in every region";
+                body.message +=
+                    "; with regions=all, every region needs a quorum: `quorate status` shows the live owners of each";
             }
         })
     }
@@ -461,6 +462,9 @@ impl From<PlanError> for ApiError {
             PlanError::Change(error) => error.into(),
             PlanError::Region(error @ RegionError::Unknown(_)) => {
                 Self::not_found(format!("{error}: `quorate layout show` lists them"))
+            }
+            PlanError::Region(error @ RegionError::Empty(_)) => {
+                Self::conflict(format!("{error}, with that --region. If they have just joined, retry in a moment"))
             }
             PlanError::Region(error) => Self::conflict(error.to_string()),
         }
