@@ -8,6 +8,7 @@ mod docs;
 mod eventual;
 mod observability;
 mod redis;
+mod regions;
 mod releases;
 mod security;
 mod server;

@@ -11,7 +11,7 @@ use crate::server::config::PeerCompression;
 
 /// The first byte of a packed frame.
 const MARKER: u8 = 0xff;
-/// The size of the dictionary. Every packed frame indexes it anew.
+/// The size of the dictionary. Every packed frame indexes it again.
 const HISTORY_BYTES: usize = 4 * 1_024;
 /// The most bytes that are packed into one frame.
 pub(super) const PACKED_BYTES_MAX: usize = 32 * 1_024 * 1_024;

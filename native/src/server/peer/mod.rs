@@ -170,6 +170,9 @@ impl<R: Receive> Peers<R> {
 
     /// Sets the peers whose traffic is compressed.
     pub(crate) fn set_compression(&self, mode: PeerCompression) {
+        if mode != PeerCompression::default() {
+            tracing::info!("compression of peer traffic: {mode:?} (--peer-compression)");
+        }
         locked(&self.0.compression).mode = mode;
     }
 

@@ -15,7 +15,7 @@ use crate::support::{outcome, quorate, spawn_with_lines};
 const DEMO_TIMEOUT: Duration = Duration::from_secs(150);
 
 /// A running demo. Dropping it sends SIGINT.
-struct Demo {
+pub(crate) struct Demo {
     child: Process,
     lines: Receiver<String>,
     seen: Vec<String>,
@@ -23,7 +23,7 @@ struct Demo {
 }
 
 impl Demo {
-    fn start(root: &Path, nodes: u16, flags: &[&str]) -> Self {
+    pub(crate) fn start(root: &Path, nodes: u16, flags: &[&str]) -> Self {
         let first_port = Ports::TESTS.take(3 * (2 * nodes + 1)).expect("free ports");
         let (nodes, port) = (nodes.to_string(), first_port.to_string());
         let mut command = quorate(&["demo", "--nodes", &nodes, "--port", &port, "--keys", "200"]);
@@ -32,7 +32,7 @@ impl Demo {
     }
 
     /// Waits for a line that contains `text`, and returns it.
-    fn wait_line(&mut self, text: &str) -> String {
+    pub(crate) fn wait_line(&mut self, text: &str) -> String {
         loop {
             let line = self.lines.recv_timeout(DEMO_TIMEOUT);
             let line = line.unwrap_or_else(|_| panic!("no line with {text:?} after {}", self.seen.join("\n")));
@@ -86,16 +86,6 @@ fn the_demo_loses_no_writes_and_stays_up_until_interrupted() {
     let status = demo.interrupt();
     assert_eq!(status.code(), Some(0), "{}", demo.seen.join("\n"));
     demo.check_nothing_is_left(root.path(), 15);
-}
-
-#[test]
-fn the_demo_with_two_regions_loses_no_writes() {
-    let root = tempfile::tempdir().expect("a directory");
-    let mut demo = Demo::start(root.path(), 3, &["--regions", "2", "--keep"]);
-    for part in ["region us added", "us declared dead", "us restarted and caught up", "Region us: --endpoint"] {
-        demo.wait_line(part);
-    }
-    assert_eq!(demo.interrupt().code(), Some(0), "{}", demo.seen.join("\n"));
 }
 
 #[test]

@@ -9,7 +9,6 @@ pub(super) mod identity;
 pub(super) mod late_threads;
 pub(super) mod ownership;
 pub(super) mod readiness;
-pub(super) mod regions;
 pub(super) mod removed_nodes;
 pub(super) mod replication;
 pub(super) mod under_load;

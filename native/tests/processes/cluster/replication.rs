@@ -40,7 +40,7 @@ impl Client {
         let path = format!("/api/v1/data/{}:{key:02}?sloppy=false&timeout_ms=1000", self.name);
         let body = if method == "PUT" { json!({ "value": self.requests }).to_string() } else { String::new() };
         let response = http::send(port, method, &path, &[("Content-Type", "application/json")], body.as_bytes()).ok();
-        response.filter(|response| response.status < 500)
+        response.filter(|response| response.status < 500 && response.status != 429)
     }
 
     fn verify(&mut self, key: usize) {

@@ -13,13 +13,13 @@ use tokio::runtime::Runtime;
 const PACE: Pace = Pace { clients: 3, pause: Duration::from_millis(10) };
 
 /// Clients that generate load on their own threads.
-pub(super) struct Clients {
+pub(crate) struct Clients {
     runtime: Runtime,
     load: Option<Load>,
 }
 
 impl Clients {
-    pub(super) fn start(nodes: &[Node]) -> Self {
+    pub(crate) fn start(nodes: &[Node]) -> Self {
         let runtime = Runtime::new().expect("threads");
         let load = runtime.block_on(async { Load::start("key", endpoints(nodes), PACE) });
         Self { runtime, load: Some(load) }
@@ -29,19 +29,27 @@ impl Clients {
         self.load.as_ref().expect("the clients are running")
     }
 
-    pub(super) fn set_nodes(&self, nodes: &[Node]) {
+    pub(crate) fn set_nodes(&self, nodes: &[Node]) {
         self.load().set_endpoints(endpoints(nodes));
     }
 
     /// Waits until `count` more writes have been acknowledged.
-    pub(super) fn wait_writes(&self, count: usize) {
+    pub(crate) fn wait_writes(&self, count: usize) {
         let before = self.load().written().len();
         wait_until("the clients make progress", || self.load().written().len() >= before + count);
     }
 
+    /// Like `read_back`, and no request may have been late.
+    #[track_caller]
+    fn check(self, nodes: &[&Node], least: usize) -> Statistics {
+        let statistics = self.read_back(nodes, least);
+        assert!(statistics.is_good(), "{statistics:?}");
+        statistics
+    }
+
     /// Stops the clients and reads back every acknowledged write.
     #[track_caller]
-    pub(super) fn check(mut self, nodes: &[&Node], least: usize) -> Statistics {
+    pub(crate) fn read_back(mut self, nodes: &[&Node], least: usize) -> Statistics {
         let load = self.load.take().expect("the clients are running");
         let endpoints: Vec<Endpoint> = nodes.iter().map(|node| endpoint(node)).collect();
         let (written, statistics, lost) = self.runtime.block_on(async {
@@ -51,7 +59,6 @@ impl Clients {
         });
         assert!(lost.is_empty(), "{} of {} were lost: {lost:?}", lost.len(), written.len());
         assert!(written.len() >= least, "only {} writes were acknowledged", written.len());
-        assert!(statistics.is_good(), "{statistics:?}");
         println!("{statistics:?}");
         statistics
     }

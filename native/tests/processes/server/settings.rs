@@ -63,6 +63,8 @@ const ALONE: &[Restart] = &[
         ("--dashboard-write", Applied(|node| may_write_from(node, &format!("http://{}", node.address())))),
         ("--audit-log audit", Applied(|node| file(node, "audit").contains("from-a-page"))),
         ("--initial-nodes a,b", Logged("--initial-nodes has no effect without")),
+        ("--region us", Logged("--rename-region default=us")),
+        ("--peer-compression off", Logged("compression of peer traffic: Off")),
     ],
     &[
         ("--advertise localhost:OWN", Served("/gossip/members", "localhost:")),

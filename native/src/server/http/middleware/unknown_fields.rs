@@ -284,7 +284,11 @@ mod tests {
     #[test]
     fn strict_routes_reject_unknown_names_and_list_the_valid_ones() {
         for (query, body, parts) in [
-            ("?r=1&colour=red", "", ["unknown parameter \"colour\"", "r, pr, w, pw, sloppy, timeout_ms, ttl_unit;"]),
+            (
+                "?r=1&colour=red",
+                "",
+                ["unknown parameter \"colour\"", "r, pr, w, pw, sloppy, regions, timeout_ms, ttl_unit;"],
+            ),
             ("", r#"{"operation": []}"#, ["unknown field \"operation\"", "expected one of operations;"]),
             (
                 "",

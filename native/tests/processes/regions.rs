@@ -5,7 +5,8 @@ use std::path::Path;
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
-use super::under_load::{Clients, wait_settled};
+use crate::cli::demo::Demo;
+use crate::cluster::under_load::{Clients, wait_settled};
 use crate::docs::manual;
 use crate::eventual::crdt::partition::network::{LinkFault, Network};
 use crate::releases::data;
@@ -132,7 +133,7 @@ fn a_released_cluster_is_upgraded_gains_a_region_and_gives_one_up_under_load() {
     nodes[..3].iter_mut().for_each(|node| assert_eq!(node.wait_exit_within(TIMEOUT * 2).code(), Some(0)));
     settle(&nodes[3..]);
     clients.wait_writes(20);
-    clients.check(&nodes[3..].iter().collect::<Vec<_>>(), 40);
+    assert_eq!(clients.read_back(&nodes[3..].iter().collect::<Vec<_>>(), 40).missed, 0);
     data::assert_reads(&nodes[4], &fixture, &data::CONTENT);
 }
 
@@ -225,4 +226,17 @@ fn strong_keys_survive_the_loss_of_any_one_of_three_regions() {
         nodes[first..first + 2].iter_mut().for_each(|node| node.start(&seeds));
         nodes.iter().for_each(Node::wait_ready);
     }
+}
+
+#[test]
+fn the_demo_with_two_regions_loses_no_writes() {
+    let root = tempfile::tempdir().expect("a directory");
+    let mut demo = Demo::start(root.path(), 3, &["--regions", "2", "--keep"]);
+    for part in ["region us added", "us declared dead", "us restarted and caught up"] {
+        demo.wait_line(part);
+    }
+    for line in ["lost writes", "stale reads"].map(|row| demo.wait_line(row)) {
+        assert_eq!(line.split_whitespace().last(), Some("0"), "{line}");
+    }
+    demo.wait_line("Region us: --endpoint");
 }
