@@ -1,5 +1,5 @@
 //! The final check of a cluster with several regions. They are cut off from each other, and must serve alone and evict
-//! nobody. Afterwards their outboxes must deliver to a write quorum.
+//! no node. Afterwards their outboxes must deliver to a write quorum.
 
 use alloc::format;
 use alloc::string::String;
