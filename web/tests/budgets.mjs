@@ -21,8 +21,8 @@ const SOME_MINUTES_S = 300;
 const BUSY_MINUTES = Number(process.env.QUORATE_BUSY_MINUTES ?? 10);
 const SEEKS = [0.05, 0.93, 0.31, 0.77, 0.5, 0.12, 0.88, 0.64, 0.99, 0.4];
 const CHANGES = 45;
-const DESK = { viewport: { width: 1440, height: 900 } };
-const PHONE = { viewport: { width: 360, height: 780 }, hasTouch: true, isMobile: true };
+const DESK = { viewport: { width: 1440, height: 900 }, everyFrame: true };
+const PHONE = { viewport: { width: 360, height: 780 }, hasTouch: true, isMobile: true, everyFrame: true };
 const PHONE_VISITS = 5;
 /** What is seen one after the other. */
 const PHONE_STEPS = { read: ".shell h2:visible, .app main", drawn: ".app main", running: '.app[data-state="ready"]' };

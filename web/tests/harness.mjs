@@ -14,6 +14,7 @@ import { chromium } from "playwright-core";
 export const PATIENCE_MS = 120_000;
 const STOP_TIMEOUT_MS = 12_000;
 const POLL_INTERVAL_MS = 50;
+const FRAME_INTERVAL_MS = 150;
 
 const CHROMIUM_ARGUMENTS = [
   "--headless",
@@ -53,12 +54,36 @@ export function launch() {
 }
 
 /**
+ * Runs in the page, and spaces its animation frames. Without a GPU and optimisation, drawing every frame occupies a whole core,
+ * and each click waits for several of them. Playwright's own frames are not affected.
+ */
+function limitFrameRate(intervalMs) {
+  const request = requestAnimationFrame.bind(window);
+  const callbacks = new Map();
+  let lastId = 0;
+  let isScheduled = false;
+  function run(nowMs) {
+    isScheduled = false;
+    for (const [id, callback] of [...callbacks]) if (callbacks.delete(id)) callback(nowMs);
+  }
+  window.requestAnimationFrame = (callback) => {
+    if (!isScheduled) setTimeout(() => request(run), intervalMs);
+    isScheduled = true;
+    callbacks.set(++lastId, callback);
+    return lastId;
+  };
+  window.cancelAnimationFrame = (id) => callbacks.delete(id);
+}
+
+/**
  * Opens a tab of its own, with nothing kept from others, and listens for everything that goes wrong in it.
  * `options` are Playwright's for a browser context: `viewport`, `colorScheme`, `reducedMotion`, …
  * A wide window has all panes open, unless `defaultPanes` asks for those of a first visit.
+ * The frame rate is limited, unless `everyFrame` is set.
  */
-export async function open(browser, { defaultPanes = false, ...options } = {}) {
+export async function open(browser, { defaultPanes = false, everyFrame = false, ...options } = {}) {
   const context = await browser.newContext(options);
+  if (!everyFrame) await context.addInitScript(limitFrameRate, FRAME_INTERVAL_MS);
   if (!defaultPanes && (options.viewport?.width ?? Infinity) >= 1100) {
     await context.addInitScript(() => {
       if (!location.protocol.startsWith("http")) return;

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { readFile } from "node:fs/promises";
 import { test } from "node:test";
-import { cluster, pages, ready, shared, speedUp } from "./pages.mjs";
+import { cluster, faulty, pages, ready, shared, speedUp } from "./pages.mjs";
 
 const onPage = pages({ pace: "1/10" });
 /** Most messages that arrive before the first question of a write does: gossip goes on beside it. */
@@ -85,14 +85,15 @@ test("whatever a cluster is set to can be changed while it runs", () =>
 
 test("N, R and W change on the running cluster, and the replicas follow", () =>
   onPage(DESK, async (page) => {
+    // By keyboard, because a crash moves the toolbar and the menu's items, possibly in the middle of a click.
     async function reconfigure(...numbers) {
-      await page.locator(".cluster-menu summary").click();
+      await page.locator(".cluster-menu summary").press("Enter");
       for (const [index, number] of numbers.entries()) {
         const select = page.locator(".replication-form select").nth(index);
         await select.selectOption(number);
         await select.locator("option[selected]", { hasText: number }).waitFor({ state: "attached" });
       }
-      await page.getByRole("button", { name: "Apply to the running cluster" }).click();
+      await page.getByRole("button", { name: "Apply to the running cluster" }).press("Enter");
     }
     await type(page, "put cart milk");
     await ended(page, "put cart milk");
@@ -102,6 +103,7 @@ test("N, R and W change on the running cluster, and the replicas follow", () =>
     await page.locator(".quorums", { hasText: "replicas N 5read R 3write W 3" }).waitFor({ state: "attached" });
     await page.getByText("N has changed from 3 to 5: 2 replicas added.").waitFor({ state: "attached" });
     await type(page, "crash E");
+    await faulty(page, "E crashed");
     await reconfigure("5", "1", "5");
     await page.locator(".remark", { hasText: "could not complete without E" }).waitFor();
   }));

@@ -7,8 +7,8 @@ use std::time::Duration;
 use quorate_local::http;
 pub(crate) use quorate_local::http::Response;
 
-/// Timeout for each read and write on the socket.
-const TIMEOUT: Duration = Duration::from_secs(20);
+/// Timeout for each read and write on the socket. A profile takes over 20 s on an overloaded machine.
+const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Sends a request and reads the whole response.
 pub(crate) fn send(port: u16, method: &str, path: &str, headers: &[(&str, &str)], body: &[u8]) -> io::Result<Response> {
