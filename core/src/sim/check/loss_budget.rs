@@ -164,7 +164,8 @@ impl Losses {
         let promise = self.promises.get(key).and_then(|promises| promises.iter().find(|promise| promise.dot == dot));
         promise.is_some_and(|promise| {
             let without = promise.stores.iter().filter(|store| promise.lost.contains(*store) || is_without(**store));
-            without.count() > promise.tolerated
+            // In a region with few nodes, the write quorum is smaller than W.
+            without.count() > promise.tolerated.min(promise.stores.len().saturating_sub(1))
         })
     }
 
