@@ -42,8 +42,10 @@ impl ClusterVersion {
     pub const KEY_INDEX: Self = Self(15);
     /// The layout can have several regions.
     pub const REGIONS: Self = Self(16);
+    /// The layout can enable the change feed, for which stores keep a log.
+    pub const FEED: Self = Self(17);
     /// The highest version that this release supports.
-    pub const NEWEST: Self = Self::REGIONS;
+    pub const NEWEST: Self = Self::FEED;
 
     /// Creates a cluster version from its number.
     #[must_use]

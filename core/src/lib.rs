@@ -23,12 +23,14 @@ mod aliases;
 pub mod broadcast;
 pub mod causality;
 pub mod change;
+mod change_log;
 pub mod cluster_version;
 pub mod config;
 mod digest;
 pub mod effects;
 pub mod error;
 pub mod event;
+pub mod feed;
 #[cfg(test)]
 mod fixtures;
 pub mod hash;

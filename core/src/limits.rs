@@ -198,6 +198,25 @@ pub const LIST_BYTES_MAX: u32 = 8 * 1_024 * 1_024;
 pub const LIST_TIME_MAX: Duration = Duration::from_millis(250);
 /// The same for a sorted listing, which needs three round trips for a full response.
 pub const SORTED_TIME_MAX: Duration = Duration::from_secs(1);
+/// Longest retention of the change feed, in seconds: a year.
+pub const FEED_RETENTION_S_MAX: u64 = 31_536_000;
+/// Size of a store's change log above which its oldest rows are trimmed.
+pub const FEED_LOG_BYTES_MAX: u64 = 256 * 1_024 * 1_024;
+/// The retention of the change log on a full disk. Consumers that keep up still see the deletes that free it.
+pub const FEED_RETENTION_ON_FULL_DISK: Duration = Duration::from_secs(60);
+/// Most rows in a page of a shard's change log.
+pub(crate) const FEED_PAGE_ROWS_MAX: u32 = 256;
+/// Rows that one round requests from one shard of every store together, and the least from each.
+pub(crate) const FEED_ROUND_ROWS: usize = 2_048;
+pub(crate) const FEED_PAGE_ROWS_MIN: usize = 16;
+/// Bytes of keys in such a page, per row that was requested (the last key may exceed them).
+pub(crate) const FEED_BYTES_PER_ROW: usize = 128;
+/// Most log queries in flight per shard. Further stores count as unreachable.
+pub(crate) const FEED_POLLS_MAX: usize = 4_096;
+/// Pages with values that a walk of the feed reads at a time, unless it is granted more.
+pub(crate) const FEED_VALUE_PAGES: usize = 4;
+/// The number of keys after which the shared read for waiting consumers starts no further round.
+pub(crate) const FEED_TAIL_KEYS_MAX: usize = 16_384;
 /// Most conditions and steps of one transaction on strong keys.
 pub const TRANSACTION_KEYS_MAX: usize = 128;
 /// Most bytes of keys and values in one transaction: a value of the default maximum size, its key, and some headroom.

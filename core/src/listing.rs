@@ -5,6 +5,7 @@
 //! is returned exactly once; a key that is created or deleted meanwhile is returned at most once.
 
 mod range;
+mod request;
 mod sorted;
 
 use alloc::format;
@@ -13,8 +14,9 @@ use alloc::vec::Vec;
 use core::time::Duration;
 
 pub use self::range::{KeyRange, key_cursor_text, parse_key_cursor};
-pub(crate) use self::sorted::Scope;
-pub use self::sorted::{SortedRequest, SortedWalk};
+pub use self::request::SortedRequest;
+pub(crate) use self::request::{ReadBudget, Scope, Target};
+pub use self::sorted::SortedWalk;
 use crate::causality::SiblingSet;
 use crate::hash::{Position, Slice};
 use crate::id::{Key, NodeId};

@@ -25,6 +25,7 @@ use crate::storage::StorageError;
 use crate::wire;
 
 mod anti_entropy;
+mod feed;
 mod lane;
 mod listing;
 mod strong;
@@ -32,6 +33,7 @@ mod strong;
 pub use anti_entropy::{
     AntiEntropyMessage, AntiEntropyRequest, AntiEntropyResponse, Difference, Entry, Listing, NodeDigests,
 };
+pub(crate) use feed::FeedMessage;
 pub use lane::Lane;
 pub(crate) use listing::IndexRun;
 pub use listing::{ListFilter, ListMessage, ListPart, ListResponse, Listed};
@@ -80,6 +82,7 @@ pub enum Message {
 
 /// A message between control planes.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[expect(clippy::large_enum_variant, reason = "its variants are released, and a message boxes it")]
 pub enum NodeMessage {
     /// A request to join the cluster.
     Join(Box<JoinRequest>),

@@ -1,6 +1,10 @@
 //! Recovery of a store that has lost an unknown set of rows to corruption. The runtime copies the readable rows; this
 //! module decides which of them remain valid.
 
+use alloc::vec::Vec;
+
+use crate::change_log::LogPosition;
+use crate::hash::Slice;
 use crate::node::Renewal;
 use crate::storage::{Batch, Space, Storage};
 use crate::strong;
@@ -18,8 +22,15 @@ pub(crate) const OUTBOX_ROWS: &[u8] = b"shard/outbox/";
 /// The prefix of the key index in [`Space::Meta`], with the marks of its progress. It can be dropped, but only as a
 /// whole: the shards then rebuild it.
 pub const KEY_INDEX_ROWS: &[u8] = b"shard/keys/";
+/// The prefix of the change log in [`Space::Meta`], with its marks. It is dropped as a whole, which cursors notice.
+pub(crate) const FEED_ROWS: &[u8] = b"shard/feed/";
 /// The prefix of the dot leases in [`Space::Meta`].
 const LEASE_ROWS: &[u8] = b"shard/lease/";
+
+/// Returns the storage key of the mark up to which a slice's change log is trimmed. The marks follow all its rows.
+pub(crate) fn feed_mark_key(slice: Slice) -> Vec<u8> {
+    [FEED_ROWS, &[u8::MAX, slice.number()]].concat()
+}
 
 /// The way in which a store recovers from a loss.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -59,9 +70,16 @@ impl Recovery {
     #[must_use]
     pub fn plan<S: Storage>(rows: &S, loss: Loss) -> (Self, Batch) {
         match Renewal::plan(rows, loss.node_rows) {
-            Some(Renewal { other_owners: 0, .. }) if !loss.strong_state => (Self::Alone, Batch::default()),
+            Some(Renewal { other_owners: 0, has_feed, .. }) if !loss.strong_state => {
+                // A cursor that has passed no row must notice the loss too.
+                let (mut batch, first) = (Batch::default(), LogPosition::default().next());
+                if has_feed {
+                    batch.put(Space::Meta, feed_mark_key(first.slice()), first.0.to_be_bytes().to_vec());
+                }
+                (Self::Alone, batch)
+            }
             Some(Renewal { other_owners: 0, .. }) | None => (Self::AsNewNode, Batch::default()),
-            Some(Renewal { other_owners, replicas, keeps_votes, mut batch }) => {
+            Some(Renewal { other_owners, replicas, keeps_votes, mut batch, .. }) => {
                 let keeps_votes = keeps_votes && !loss.raft_rows && !loss.strong_keys;
                 if !keeps_votes {
                     strong::demote(rows, loss.strong_keys, &mut batch);
@@ -91,7 +109,7 @@ impl Recovery {
         let is_index = INDEX_ROWS.iter().any(|prefix| key.starts_with(prefix));
         match (space, self) {
             (Space::Tree, _) => false,
-            (Space::Meta, _) if key.starts_with(KEY_INDEX_ROWS) => false,
+            (Space::Meta, _) if key.starts_with(KEY_INDEX_ROWS) || key.starts_with(FEED_ROWS) => false,
             (Space::Objects | Space::Hints, _) | (_, Self::Alone) => true,
             (Space::Strong, _) => self != Self::AsNewNode,
             (Space::Meta, Self::AsNewNode) => is_index,

@@ -3,7 +3,7 @@
 //! Each [`Generation`] has the expiry time of the newest TTL that applies to it. That depends on the set alone, and on
 //! no clock, so a TTL change that arrives late can still extend what a replica has treated as expired.
 
-use alloc::collections::BTreeMap;
+use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
 
 use super::counter::Counter;
@@ -279,6 +279,18 @@ impl SiblingSet {
     #[must_use]
     pub fn expires_at(&self) -> Option<WallTime> {
         self.lifetime()?.expiry()
+    }
+
+    /// Returns the times at which a part of a key with a CRDT expires, and the rest does not.
+    pub(crate) fn partial_expiries(&self) -> BTreeSet<WallTime> {
+        if !self.has_parts() || self.live.values().all(|version| version.value.expires_at().is_none()) {
+            return BTreeSet::new();
+        }
+        let timeline = Timeline::of(self);
+        let has_crdt = timeline.generation_states().any(|state| state.generation.crdt_type().is_some());
+        let mut lifetimes: BTreeSet<Lifetime> = timeline.generation_states().map(|state| state.lifetime).collect();
+        lifetimes.pop_last();
+        lifetimes.into_iter().filter(|_| has_crdt).filter_map(Lifetime::expiry).collect()
     }
 
     /// Drops the values that have expired by `at`; their versions stay live. Returns `true` if there were any. A set

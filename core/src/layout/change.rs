@@ -4,6 +4,7 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use core::fmt;
 use core::num::NonZeroU16;
+use core::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
@@ -105,6 +106,8 @@ pub struct ChangeSet {
     pub replication: Option<Replication>,
     /// The changes to the regions, applied in order before the others.
     pub regions: Vec<RegionChange>,
+    /// The new retention of the change feed, in whole seconds; zero disables it. Needs [`ClusterVersion::FEED`].
+    pub feed_retention: Option<Duration>,
     /// The regions of the nodes that `changes` admits. A node that is not listed returns to its former region, or else
     /// joins the home region.
     pub(crate) placements: Vec<(NodeId, Region)>,
@@ -288,11 +291,12 @@ impl Layout {
             next.place_in(node, next.region_id(region).ok_or_else(|| RegionError::Unknown(region.clone()))?);
         }
         set.replication.into_iter().try_for_each(|replication| next.set_replication(replication, cluster))?;
+        set.feed_retention.into_iter().try_for_each(|retention| next.set_feed_retention(retention))?;
         next.check_regions(self)?;
         Ok(next.into_successor_of(self, cluster)?)
     }
 
-    /// Returns the next version, with the owners, the regions and the replication of an earlier one.
+    /// Returns the next version, with the owners, regions, replication and feed retention of an earlier one.
     ///
     /// # Errors
     /// Returns [`ChangeError::Nothing`] if those are the current ones.
@@ -310,6 +314,7 @@ impl Layout {
         }
         next.excluded.retain(|node, _| !earlier.roles.contains_key(node));
         next.set_replication(earlier.replication(cluster), cluster)?;
+        next.set_feed_retention(earlier.feed_retention())?;
         next.revert_regions(earlier);
         let mut back = next.into_successor_of(self, cluster)?;
         earlier.region_ids().for_each(|region| back.terms.assign(region, earlier.terms.assignment(region).cloned()));
@@ -341,6 +346,7 @@ impl Layout {
             next.terms.set_group(Group::default());
         }
         next.assign(cluster, Some(self));
+        next.update_feed(self, cluster);
         Ok(next)
     }
 
@@ -355,6 +361,7 @@ impl Layout {
         self.forget_exclusions();
         self.prune_regions(None);
         self.assign(cluster, Some(before));
+        self.update_feed(before, cluster);
         Ok(self)
     }
 

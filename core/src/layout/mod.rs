@@ -21,6 +21,8 @@
 //! for each of its `regions`. A slice changes its phase once the condition holds in all of them.
 
 mod change;
+mod feed;
+mod feed_change;
 mod forecast;
 mod group;
 mod history;
@@ -237,7 +239,7 @@ impl Layout {
             Terms::Partitions(assignment) => hasher.bytes(&wire::encode(assignment)),
             Terms::Full(full) => hasher.bytes(&wire::encode(full)),
             Terms::Grouped(full, group) => hasher.bytes(&wire::encode(&(full, group))),
-            Terms::Replicated(..) | Terms::Regional(..) => hasher.bytes(&wire::encode(&self.terms)),
+            Terms::Replicated(..) | Terms::Regional(..) | Terms::Feed(..) => hasher.bytes(&wire::encode(&self.terms)),
         }
         let hash = match &self.terms {
             // Releases without cluster versions compute it this way.

@@ -130,6 +130,11 @@ impl Rings {
         Arc::new(Self { id: newest, region, regional, chain, reading, writing, oldest, hash: hasher.finish() })
     }
 
+    /// Returns the region whose view this is.
+    pub(crate) const fn region(&self) -> RegionId {
+        self.region
+    }
+
     /// Returns the view of a region.
     pub(crate) fn in_region(&self, region: RegionId) -> Cow<'_, Self> {
         if region == self.region {

@@ -1,4 +1,4 @@
-//! The cluster-wide terms of a layout: cluster version, partition assignment, strategies, replication and regions.
+//! The cluster-wide terms of a layout: cluster version, partition assignment, strategies, replication, regions and feed.
 //! Releases without cluster versions store an `Option` of the assignment here, which encodes like the first two
 //! variants.
 
@@ -7,6 +7,7 @@ use alloc::boxed::Box;
 use serde::{Deserialize, Serialize};
 
 use super::Group;
+use super::feed::FeedTerms;
 use super::regions::{RegionId, Regions};
 use crate::cluster_version::ClusterVersion;
 use crate::config::{Replication, Strategies};
@@ -28,6 +29,8 @@ pub(super) enum Terms {
     Replicated(Full, Option<Box<Group>>, ReplicationTerms),
     /// The terms since the first change of the regions, which needs [`ClusterVersion::REGIONS`].
     Regional(Full, Option<Box<Group>>, Option<ReplicationTerms>, Box<Regions>),
+    /// The terms since the change feed was first enabled, which needs [`ClusterVersion::FEED`].
+    Feed(Full, Option<Box<Group>>, Option<ReplicationTerms>, Option<Box<Regions>>, Box<FeedTerms>),
 }
 
 /// The replication of a cluster that has changed it.
@@ -53,18 +56,22 @@ impl Terms {
     const fn full(&self) -> Option<&Full> {
         match self {
             Self::Tokens | Self::Partitions(_) => None,
-            Self::Full(full) | Self::Grouped(full, _) | Self::Replicated(full, ..) | Self::Regional(full, ..) => {
-                Some(full)
-            }
+            Self::Full(full)
+            | Self::Grouped(full, _)
+            | Self::Replicated(full, ..)
+            | Self::Regional(full, ..)
+            | Self::Feed(full, ..) => Some(full),
         }
     }
 
     const fn full_mut(&mut self) -> Option<&mut Full> {
         match self {
             Self::Tokens | Self::Partitions(_) => None,
-            Self::Full(full) | Self::Grouped(full, _) | Self::Replicated(full, ..) | Self::Regional(full, ..) => {
-                Some(full)
-            }
+            Self::Full(full)
+            | Self::Grouped(full, _)
+            | Self::Replicated(full, ..)
+            | Self::Regional(full, ..)
+            | Self::Feed(full, ..) => Some(full),
         }
     }
 
@@ -90,26 +97,29 @@ impl Terms {
     /// Returns the Raft group for strong keys, if one has been named.
     pub(super) const fn group(&self) -> Option<&Group> {
         match self {
-            Self::Grouped(_, group) | Self::Replicated(_, Some(group), _) | Self::Regional(_, Some(group), ..) => {
-                Some(group)
-            }
+            Self::Grouped(_, group)
+            | Self::Replicated(_, Some(group), _)
+            | Self::Regional(_, Some(group), ..)
+            | Self::Feed(_, Some(group), ..) => Some(group),
             _ => None,
         }
     }
 
     pub(super) const fn replication(&self) -> Option<ReplicationTerms> {
         match self {
-            Self::Replicated(.., replication) | Self::Regional(.., Some(replication), _) => Some(*replication),
+            Self::Replicated(.., replication)
+            | Self::Regional(.., Some(replication), _)
+            | Self::Feed(.., Some(replication), _, _) => Some(*replication),
             _ => None,
         }
     }
 
     pub(super) fn regions(&self) -> Option<&Regions> {
-        if let Self::Regional(.., regions) = self { Some(regions) } else { None }
+        if let Self::Regional(.., regions) | Self::Feed(.., Some(regions), _) = self { Some(regions) } else { None }
     }
 
     pub(super) fn regions_mut(&mut self) -> Option<&mut Regions> {
-        if let Self::Regional(.., regions) = self { Some(regions) } else { None }
+        if let Self::Regional(.., regions) | Self::Feed(.., Some(regions), _) = self { Some(regions) } else { None }
     }
 
     /// Sets the optional terms, in the oldest variant that can hold them. Returns `false`, and changes nothing, below
@@ -123,6 +133,9 @@ impl Terms {
     ) -> bool {
         let Some(full) = self.full().filter(|full| full.cluster_version >= needed).cloned() else { return false };
         *self = match (group.map(Box::new), replication, regions) {
+            (group, replication, regions) if let Self::Feed(.., feed) = self => {
+                Self::Feed(full, group, replication, regions.map(Box::new), feed.clone())
+            }
             (group, replication, Some(regions)) => Self::Regional(full, group, replication, Box::new(regions)),
             (group, Some(replication), None) => Self::Replicated(full, group, replication),
             (Some(group), None, None) => Self::Grouped(full, group),
@@ -144,6 +157,18 @@ impl Terms {
     /// Sets the regions. Returns `false`, and changes nothing, if the cluster version does not support them.
     pub(super) fn set_regions(&mut self, regions: Regions) -> bool {
         self.set(ClusterVersion::REGIONS, self.group().cloned(), self.replication(), Some(regions))
+    }
+
+    pub(super) fn feed(&self) -> Option<&FeedTerms> {
+        if let Self::Feed(.., feed) = self { Some(feed) } else { None }
+    }
+
+    /// Sets the terms of the feed. Returns `false`, and changes nothing, if the cluster version does not support it.
+    pub(super) fn set_feed(&mut self, feed: FeedTerms) -> bool {
+        let Some(full) = self.full().filter(|full| full.cluster_version >= ClusterVersion::FEED) else { return false };
+        let (group, regions) = (self.group().cloned().map(Box::new), self.regions().cloned().map(Box::new));
+        *self = Self::Feed(full.clone(), group, self.replication(), regions, Box::new(feed));
+        true
     }
 
     pub(super) fn assign(&mut self, region: RegionId, assignment: Option<Assignment>) {
@@ -186,6 +211,7 @@ impl Terms {
             Self::Grouped(..) => ClusterVersion::STRONG_KEYS,
             Self::Replicated(..) => ClusterVersion::REPLICATION,
             Self::Regional(..) => ClusterVersion::REGIONS,
+            Self::Feed(..) => ClusterVersion::FEED,
         };
         self.cluster_version() >= needed
             && self.replication().is_none_or(|terms| terms.current.is_valid() && terms.bootstrap.is_valid())

@@ -8,40 +8,15 @@
 //! Runs overshoot the response, so they hold only keys: no value is read for a key that is far from its turn.
 
 use alloc::collections::BTreeMap;
+use alloc::sync::Arc;
 use alloc::vec::Vec;
 
+use super::request::{ReadBudget, Scope, SortedRequest, Target};
 use super::{Detail, KeyRange, ListPage, ListRequest, ListedKey};
 use crate::hash::{Position, SLICES, Slice};
 use crate::id::Key;
 use crate::limits;
 use crate::time::Time;
-
-/// The part of a slice that a page covers.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Scope {
-    /// Everything from the request's position on.
-    Ring,
-    /// These positions, which are sorted and distinct.
-    Positions(Vec<Position>),
-    /// A run of the key index. The page has keys without versions, in key order. It ends at the slice's last position
-    /// if the range has no more keys, and otherwise at the first.
-    Index(KeyRange),
-}
-
-/// A request of a [`SortedWalk`] to the shard of one slice: see [`crate::shard::Shard::list_sorted`].
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct SortedRequest {
-    pub(crate) page: ListRequest,
-    pub(crate) scope: Scope,
-}
-
-impl SortedRequest {
-    /// Returns the slice that it concerns.
-    #[must_use]
-    pub fn slice(&self) -> Slice {
-        self.page.slice()
-    }
-}
 
 /// A key that some owner has an object for.
 #[derive(Clone, Debug)]
@@ -66,9 +41,7 @@ pub struct SortedWalk {
     found: Vec<ListedKey>,
     keys_max: usize,
     pages_max: usize,
-    /// The number of candidates read, and their size.
-    rows: u32,
-    bytes: u32,
+    budget: ReadBudget,
     absent: usize,
     until: Time,
 }
@@ -86,8 +59,7 @@ impl SortedWalk {
             found: Vec::new(),
             keys_max,
             pages_max: SLICES.into(),
-            rows: 0,
-            bytes: 0,
+            budget: ReadBudget::default(),
             absent: 0,
             until: now + limits::SORTED_TIME_MAX,
         }
@@ -103,7 +75,7 @@ impl SortedWalk {
     /// next call.
     #[must_use]
     pub fn next(&self, now: Time) -> Vec<SortedRequest> {
-        let is_spent = self.rows >= limits::LIST_ROWS_MAX || self.bytes >= limits::LIST_BYTES_MAX || now >= self.until;
+        let is_spent = self.budget.is_spent() || now >= self.until;
         if self.found.len() >= self.keys_max || self.after.is_some() && is_spent {
             return Vec::new();
         }
@@ -124,26 +96,10 @@ impl SortedWalk {
 
     /// Returns the requests that read the next complete candidates.
     fn reads(&self) -> Vec<SortedRequest> {
-        // Objects are assumed to be large until some have been read.
-        let size = self.bytes.saturating_add(limits::PAGE_BYTES_MAX / 2) / (self.rows + 1);
-        let affordable = (limits::LIST_BYTES_MAX.saturating_sub(self.bytes) / size.max(1)).max(1) as usize;
-        let is_complete = Self::is_complete(&self.runs);
-        let next = self.candidates.iter().take_while(|(key, _)| is_complete(key)).take(self.wanted().min(affordable));
-        let mut by_slice: BTreeMap<Slice, Vec<Position>> = BTreeMap::new();
-        for (_, state) in next {
-            let Candidate::Unread(at) = *state else { continue };
-            if by_slice.len() < self.pages_max || by_slice.contains_key(&at.slice()) {
-                by_slice.entry(at.slice()).or_default().push(at);
-            }
-        }
-        let read = |(slice, mut positions): (Slice, Vec<Position>)| {
-            positions.truncate(limits::LIST_PARTS_MAX);
-            positions.sort_unstable();
-            positions.dedup();
-            let page = ListRequest { from: slice.first(), ..self.request.clone() };
-            SortedRequest { page, scope: Scope::Positions(positions) }
-        };
-        by_slice.into_iter().map(read).collect()
+        let (is_complete, count) = (Self::is_complete(&self.runs), self.wanted().min(self.budget.affordable()));
+        let next = self.candidates.iter().take_while(|(key, _)| is_complete(key)).take(count);
+        let unread = next.filter_map(|(_, state)| if let Candidate::Unread(at) = state { Some(*at) } else { None });
+        SortedRequest::of_positions(&self.request, unread, self.pages_max, &Arc::default())
     }
 
     /// Returns the requests that continue the runs which end too early for the response.
@@ -154,17 +110,17 @@ impl SortedWalk {
         let short = self.runs.iter().filter(|(_, rest)| last.is_none_or(|last| rest.bounds().0 <= last.as_str()));
         let scan = |(slice, rest): (&Slice, &KeyRange)| SortedRequest {
             page: ListRequest { from: slice.first(), detail: Detail::Keys, rows_max, ..self.request.clone() },
-            scope: Scope::Index(rest.clone()),
+            target: Target::Keys(Scope::Index(rest.clone())),
         };
         short.map(scan).collect()
     }
 
     /// Adds the page that a request has returned. A request that has failed is part of the next call of [`Self::next`].
     pub fn take(&mut self, request: &SortedRequest, page: ListPage) {
-        match &request.scope {
-            Scope::Index(range) => self.take_run(request.slice(), range, page),
-            Scope::Positions(positions) => self.take_objects(positions, page),
-            Scope::Ring => {}
+        match &request.target {
+            Target::Keys(Scope::Index(range)) => self.take_run(request.slice(), range, page),
+            Target::Keys(Scope::Positions(positions, _)) => self.take_objects(positions, page),
+            Target::Keys(Scope::Ring) | Target::Log(..) => {}
         }
         let is_complete = Self::is_complete(&self.runs);
         while self.found.len() < self.keys_max
@@ -194,9 +150,7 @@ impl SortedWalk {
     }
 
     fn take_objects(&mut self, positions: &[Position], page: ListPage) {
-        let read = &positions[..positions.partition_point(|at| *at <= page.upto)];
-        self.rows += u32::try_from(read.len()).expect("a page has few parts");
-        self.bytes = self.bytes.saturating_add(page.bytes);
+        let read = self.budget.spend(positions, &page);
         let mut found: BTreeMap<Key, ListedKey> = page.found.into_iter().map(|one| (one.key.clone(), one)).collect();
         for (key, state) in &mut self.candidates {
             if matches!(state, Candidate::Unread(at) if read.binary_search(at).is_ok()) {

@@ -70,6 +70,7 @@ pub(crate) struct Renewal {
     pub(crate) replicas: usize,
     /// False if the store presents itself as a stale copy, which gives up all its votes.
     pub(crate) keeps_votes: bool,
+    pub(crate) has_feed: bool,
     pub(crate) batch: Batch,
 }
 
@@ -239,7 +240,8 @@ impl Renewal {
         if !keeps_votes {
             batch.put(Space::Meta, STORE, encode(&StoreRow { boot: 0, ticks: 0, ..store }));
         }
-        Some(Self { other_owners, replicas: usize::from(history.newest().replication().n.get()), keeps_votes, batch })
+        let replicas = usize::from(history.newest().replication().n.get());
+        Some(Self { other_owners, replicas, keeps_votes, has_feed: layout.feed().is_some(), batch })
     }
 }
 

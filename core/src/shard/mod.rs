@@ -3,7 +3,7 @@
 //!
 //! ```text
 //! requests/   coordinates client requests         replica   serves peer requests
-//! listing/    lists keys, page by page
+//! listing/    lists keys, page by page            feed      reads the change logs
 //! jobs/       background jobs, one file each      report, counting   read-only views
 //! store/      all access to stored objects, and the state that the modules share
 //! ```
@@ -13,6 +13,7 @@
 
 mod clocks;
 mod counting;
+mod feed;
 mod flow;
 mod interface;
 mod jobs;
@@ -31,6 +32,7 @@ use alloc::sync::Arc;
 use alloc::vec::Vec;
 use core::time::Duration;
 
+use self::feed::LogPolls;
 pub use self::interface::{Input, Output, Start};
 use self::jobs::{Jobs, RoutingChange};
 use self::listing::Listings;
@@ -55,8 +57,8 @@ use crate::effects::Outputs;
 use crate::event::EventKind;
 use crate::hash::{Position, Slice};
 use crate::id::{Key, NodeId, RequestId, Token};
-use crate::listing::{Scope, SortedRequest};
-use crate::message::{Envelope, Message, Rejection, ReplicaResponse, ShardMessage};
+use crate::listing::{Scope, SortedRequest, Target};
+use crate::message::{Envelope, FeedMessage, Message, Rejection, ReplicaResponse, ShardMessage};
 use crate::node::{RoutingSnapshot, StartError, ToShard};
 use crate::prefetch::{POLL_INTERVAL, Prefetch, Prefetcher};
 pub use crate::request::{Operation, Quorum, Reply, Request, Success};
@@ -70,6 +72,7 @@ pub struct Shard<S> {
     context: Context<S>,
     requests: Requests,
     listings: Listings,
+    polls: LogPolls,
     jobs: Jobs,
 }
 
@@ -81,7 +84,13 @@ impl<S: Storage> Shard<S> {
     pub fn start(now: Time, start: Start, storage: S) -> Result<Self, StartError> {
         let context = Context::new(now, start, storage)?;
         let jobs = Jobs::new(&context);
-        Ok(Self { context, requests: Requests::default(), listings: Listings::default(), jobs })
+        Ok(Self {
+            context,
+            requests: Requests::default(),
+            listings: Listings::default(),
+            polls: LogPolls::default(),
+            jobs,
+        })
     }
 
     /// Returns true if the store holds objects. After a start, pass that on with [`crate::node::Node::note_data`].
@@ -126,11 +135,14 @@ impl<S: Storage> Shard<S> {
         self.end_step(now)
     }
 
-    /// Like a [step](Self::step) with [`Input::List`], for a request of a sorted listing. It produces exactly one
+    /// Like a [step](Self::step) with [`Input::List`], for a request of a sorted listing or the feed. It produces exactly one
     /// [`Output::Listed`].
     pub fn list_sorted(&mut self, now: Time, token: Token, request: SortedRequest) -> Outputs<'_, Output> {
         self.context.effects.begin(now);
-        self.listings.begin(&mut self.context, token, request.page, request.scope);
+        match request.target {
+            Target::Keys(scope) => self.listings.begin(&mut self.context, token, request.page, scope),
+            Target::Log(node, query) => self.polls.begin(&mut self.context, token, &request.page, (node, query)),
+        }
         self.end_step(now)
     }
 
@@ -139,6 +151,7 @@ impl<S: Storage> Shard<S> {
         self.context.effects.clear_cause();
         self.requests.on_time(&mut self.context);
         self.listings.on_time(&mut self.context);
+        self.polls.on_time(&mut self.context);
         let mut jobs_due = self.jobs.due(&self.context);
         // Most steps serve requests and leave no work for the background jobs.
         if jobs_due.is_some_and(|due| due <= now) || !self.context.tasks.is_empty() {
@@ -185,7 +198,11 @@ impl<S: Storage> Shard<S> {
         let context = &self.context;
         let reads = || match &message {
             ShardMessage::Forward { .. } | ShardMessage::ForwardAnswer { .. } | ShardMessage::ChangeAnswer { .. } => {}
-            ShardMessage::List(message) => listing::prefetch(context, slice, message),
+            ShardMessage::List(message) => match FeedMessage::of(message) {
+                Some((_, FeedMessage::Query(_, query))) => drop(context.peek_log(query)),
+                Some(_) => {}
+                None => listing::prefetch(context, slice, message),
+            },
             message if let Some(key) = load_queue::key_of(message) => context.prefetch_for_replica(key, message),
             message => self.jobs.prefetch(context, from, slice, message),
         };
@@ -232,7 +249,10 @@ impl<S: Storage> Shard<S> {
                     Ok(Success { changed: Some(changed), ..*success }),
                 );
             }
-            ShardMessage::List(message) => self.listings.on_message(context, from, slice, message),
+            ShardMessage::List(message) => match FeedMessage::of(&message) {
+                Some(message) => self.polls.on_message(context, from, slice, message),
+                None => self.listings.on_message(context, from, slice, message),
+            },
             message => self.jobs.on_message(context, from, slice, message),
         }
     }
@@ -331,7 +351,10 @@ impl<S: Storage> Shard<S> {
 
     fn schedule_wake(&mut self, jobs_due: Option<Time>) {
         let poll_due = (!self.context.loading.is_empty()).then(|| self.context.effects.now + POLL_INTERVAL);
-        let due = [self.requests.due(), self.listings.due(), jobs_due, poll_due].into_iter().flatten().min();
+        let due = [self.requests.due(), self.listings.due(), self.polls.due(), jobs_due, poll_due]
+            .into_iter()
+            .flatten()
+            .min();
         if let Some(at) = due {
             let at = at.max(self.context.effects.now);
             self.context.effects.push(Output::Wake { at });
@@ -388,6 +411,12 @@ impl<S: Storage> Shard<S> {
     #[must_use]
     pub fn unindexed_ppm(&self) -> u32 {
         self.context.unindexed_ppm()
+    }
+
+    /// Returns the size of this shard's change log in bytes.
+    #[must_use]
+    pub const fn feed_bytes(&self) -> u64 {
+        self.context.log_bytes()
     }
 
     /// Returns the anti-entropy and repair counters since start-up.

@@ -23,6 +23,7 @@ pub use check::history::{History, Seen, Write};
 pub use check::invariant::Invariant;
 pub use check::trace::TraceChecker;
 pub use check::verdict::{CoverageMark, Fault, Tally, Verdict, Violation};
+pub use clients::Consumer;
 pub use clients::response::Response;
 pub use engine::distribution::Distribution;
 pub use engine::key_on_disk::{KeyOnDisk, RowOnDisk};
@@ -35,9 +36,11 @@ pub use schedule::action::{
     Action, ClientOperation, CrashEffect, DiskFault, MessageFault, Network, RequestOptions, Setting,
 };
 pub use schedule::consistency::ConsistencyOptions;
+pub use schedule::feed::{ConsumerOptions, FEED_SEEDS, FeedAction};
 pub use schedule::file::Recorded;
 pub use schedule::layout_change::LayoutChange;
 pub use schedule::program::ProgramCommand;
+pub(crate) use schedule::regions::uses_regions;
 pub use schedule::regions::{ALL_REGIONS_CLIENT, REGION_SEEDS, RegionAction};
 pub use schedule::strong_operation::StrongOperation;
 pub use schedule::workload::{Popularity, Workload};

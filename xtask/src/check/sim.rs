@@ -31,6 +31,8 @@ const SLOW_LINK_SEEDS: u64 = 1_000;
 const SLOW_READ_SEEDS_FROM: u64 = 7_000_000_000_000;
 /// The first seed with several regions.
 pub(super) const REGION_SEEDS_FROM: u64 = 8_000_000_000_000;
+/// The first seed with the change feed.
+const FEED_SEEDS_FROM: u64 = 9_000_000_000_000;
 /// Every seed that has failed, with its mode's flag.
 const FAILED_SEEDS: &str = "core/tests/failed-seeds.txt";
 /// The regression schedules.
@@ -77,7 +79,7 @@ impl Sweep {
             Command::new(binary).args(["sim", "--slow-links", &seeds]).status().context("cannot start quorate sim")?;
         ensure!(status.success(), "a transfer over slow links failed");
         let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
-        for first in [SLOW_READ_SEEDS_FROM, REGION_SEEDS_FROM] {
+        for first in [SLOW_READ_SEEDS_FROM, REGION_SEEDS_FROM, FEED_SEEDS_FROM] {
             let first = format!("--seed={}", first + now.as_secs());
             let modes = MODES.map(|(mode, _, seeds)| (mode, self.seeds.unwrap_or(seeds / 5)));
             run_modes(workspace, binary, Some(&first), modes)?;

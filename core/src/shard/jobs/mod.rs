@@ -8,6 +8,8 @@ mod confirmations;
 mod corruption_repair;
 mod descent;
 mod expiry;
+mod feed_schedule;
+mod feed_trim;
 mod gc_agreement;
 mod gc_survey;
 mod hinted_handoff;
@@ -138,4 +140,6 @@ jobs! {
     clocks: clocks::ClockPolls,
     expiry: expiry::ExpiryScan,
     indexing: indexing::Indexing,
+    feed_schedule: feed_schedule::FeedSchedule,
+    feed_trim: feed_trim::FeedTrim,
 }

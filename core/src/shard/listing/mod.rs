@@ -331,6 +331,9 @@ impl Listing {
         if query.state == State::Responded {
             return;
         }
+        if result.as_ref().is_err_and(|rejection| *rejection != Rejection::Layout) {
+            self.parts.iter_mut().for_each(|part| part.required.retain(|owner| owner != from));
+        }
         match result {
             Ok(response) if matches!(self.scope, Scope::Index(_)) => match response.into_run(self.request.slice()) {
                 Some(run) => {
@@ -470,7 +473,9 @@ impl Listing {
             );
             return ListError::NotReady { reason };
         }
-        ListError::QuorumNotMet { able: u8::try_from(able).unwrap_or(u8::MAX), needed, missing }
+        let able = u8::try_from(able).unwrap_or(u8::MAX);
+        // A required owner may be missing from a quorum.
+        ListError::QuorumNotMet { able, needed: if able < needed { needed } else { able.saturating_add(1) }, missing }
     }
 
     /// Returns the client's view of a key at wall-clock time `now`, or `None` if it has no value then. A lost key is

@@ -21,6 +21,8 @@ pub(super) struct Part {
     pub(super) first: Position,
     pub(super) last: Position,
     pub(super) owners: Vec<NodeId>,
+    /// The owners that must be among the responses.
+    pub(super) required: Vec<NodeId>,
     responses: Vec<(NodeId, Listed)>,
 }
 
@@ -49,9 +51,12 @@ impl Part {
         match scope {
             Scope::Ring => Self::split(rings, from, limits::LIST_PARTS_MAX),
             Scope::Index(_) => Self::split(rings, from, usize::MAX),
-            Scope::Positions(positions) => {
-                let owners = |at| rings.reading(from.slice()).ring.preference_list(at).primaries().to_vec();
-                let part = |&at| Self { first: at, last: at, owners: owners(at), responses: Vec::new() };
+            Scope::Positions(positions, required) => {
+                let part = |&at| {
+                    let owners = rings.reading(from.slice()).ring.preference_list(at).primaries().to_vec();
+                    let required = owners.iter().filter(|owner| required.contains(owner)).cloned().collect();
+                    Self { first: at, last: at, owners, required, responses: Vec::new() }
+                };
                 positions.iter().map(part).collect()
             }
         }
@@ -73,7 +78,7 @@ impl Part {
                     if parts.len() == parts_max {
                         break;
                     }
-                    parts.push(Self { first, last, owners, responses: Vec::new() });
+                    parts.push(Self { first, last, owners, required: Vec::new(), responses: Vec::new() });
                 }
             }
         }
@@ -107,16 +112,17 @@ impl Part {
         })
     }
 
-    /// Returns the verdict on a part that has fewer responses than `needed`, and otherwise `None`.
+    /// Returns the verdict on a part that has fewer responses than `needed` or lacks a required one, and otherwise `None`.
     pub(super) fn shortfall(&self, needed: usize, may_respond: impl Fn(&Self, &NodeId) -> bool) -> Option<Verdict> {
         let needed = needed.min(self.owners.len());
-        if self.responses.len() >= needed {
+        if self.responses.len() >= needed && self.required.iter().all(|owner| self.has_response_from(owner)) {
             return None;
         }
         let is_missing = |owner: &&NodeId| !self.has_response_from(owner) && !may_respond(self, owner);
         let missing: Vec<NodeId> = self.owners.iter().filter(is_missing).cloned().collect();
         let able = self.owners.len() - missing.len();
-        Some(if able >= needed { Verdict::Open } else { Verdict::Missed { able, missing } })
+        let may_succeed = able >= needed && !self.required.iter().any(|owner| missing.contains(owner));
+        Some(if may_succeed { Verdict::Open } else { Verdict::Missed { able, missing } })
     }
 
     /// Returns the position at which the shortest response ends.

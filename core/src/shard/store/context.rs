@@ -7,6 +7,7 @@ use alloc::sync::Arc;
 
 use super::barrier::{Barrier, Deferred};
 use super::by_slice::BySlice;
+use super::feed_state::FeedState;
 use super::gc_backlog::Waiting;
 use super::hint_rows::Hints;
 use super::horizon_rows::{self, Horizons};
@@ -83,6 +84,7 @@ pub(in crate::shard) struct Context<S> {
     pub(super) key_indexes: BySlice<KeyIndex>,
     /// Slices whose key indexes are incomplete.
     pub(super) unindexed: SortedSet<Slice>,
+    pub(super) feed: FeedState,
     pub(in crate::shard) holds_data: bool,
     /// Corrupt objects with no readable replica on any other owner, each with its surviving versions.
     pub(super) lost: SortedMap<Key, SiblingSet>,
@@ -126,6 +128,7 @@ impl<S: Storage> Context<S> {
             trees: rows.trees,
             unindexed: rows.key_indexes.iter().filter(|(_, index)| !index.is_whole()).map(|(slice, _)| slice).collect(),
             key_indexes: rows.key_indexes,
+            feed: FeedState::read(&storage, &start, now)?,
             holds_data: rows.holds_data,
             lost: SortedMap::new(),
             start,

@@ -9,6 +9,10 @@ mod by_slice;
 mod confirmed;
 mod context;
 mod dots;
+mod feed;
+mod feed_rows;
+mod feed_schedule;
+mod feed_state;
 mod fold;
 mod gc_backlog;
 mod gc_watermarks;
@@ -34,4 +38,5 @@ mod synced;
 mod trees;
 
 pub(super) use self::context::Context;
+pub(super) use self::feed::Trimmed;
 pub(super) use self::objects::Collectable;

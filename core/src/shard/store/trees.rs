@@ -72,11 +72,13 @@ impl<S: Storage> Context<S> {
         }
         rows::put_deleted(&mut batch, key, before, set);
         rows::put_expiry(&mut batch, key, before, set);
+        self.schedule_changes(&mut batch, slice, key, [Some(before), set]);
         batch.more_objects = i64::from(set.is_some()) - i64::from(!before.context().is_empty());
         if batch.more_objects != 0 {
             self.put_key(&mut batch, slice, key, set.is_some());
         }
         let (old, new) = (rows::merkle_sum(key, before), set.map_or(Sum::EMPTY, |set| rows::merkle_sum(key, set)));
+        let logged = (set.is_some() && old != new).then(|| self.log_change(&mut batch, slice, key)).flatten();
         let state = &self.trees[slice];
         let mut leaf_sum = None;
         if state.is_whole() {
@@ -87,6 +89,7 @@ impl<S: Storage> Context<S> {
         }
         let seq = self.apply_with_tree(batch, slice, leaf, leaf_sum)?;
         self.update_rebuild(at, &place, old, new);
+        self.note_logged(slice, logged);
         self.note_stored(slice, key, seq, set.is_some());
         Ok(())
     }
@@ -166,7 +169,10 @@ impl<S: Storage> Context<S> {
         rows::mark_deleted(&mut batch, key, set.is_deleted());
         self.put_key(&mut batch, slice, key, !set.context().is_empty());
         rows::put_expiry(&mut batch, key, &SiblingSet::default(), Some(set));
+        self.schedule_changes(&mut batch, slice, key, [None, Some(set)]);
+        let logged = self.log_change(&mut batch, slice, key);
         let seq = self.apply_with_tree(batch, slice, leaf.index(), leaf_sum)?;
+        self.note_logged(slice, logged);
         self.note_stored(slice, key, seq, !set.context().is_empty());
         Ok(())
     }

@@ -55,6 +55,8 @@ exemptions! {
     AbsentWatchedKey, "absent_watched_key", "redis.md": "It does abort if a watched key is absent";
     SuspectReplica, "suspect_replica", "testing.md":
         "unless it is corrupt or its disk was restored or replaced and is detected as stale";
+    LostUnacknowledged, "lost_unacknowledged", "change-feed.md":
+        "a write that was never acknowledged, and is then lost with all its replicas";
     Rescan, "rescan", "testing.md": "except during a listing, a repair or the recovery from a fault";
 }
 

@@ -15,6 +15,7 @@ mod crdt_responses;
 mod durability;
 pub(super) mod exemption;
 mod expiry;
+mod feed;
 #[cfg(test)]
 mod fixtures;
 mod growth;

@@ -2,6 +2,7 @@
 //! nodes see none of this state. `engine` delivers the requests, and `check` verifies the responses.
 
 mod append;
+mod consumer;
 mod eventual;
 mod listing;
 pub(super) mod response;
@@ -10,6 +11,7 @@ mod watch;
 mod workload;
 
 pub(super) use self::append::{Appended, Appending, list_row, numbers};
+pub use self::consumer::Consumer;
 pub(super) use self::eventual::{Attempt, ClientCall, ClientReply, ClientRequest, Clients, Clock};
 pub(super) use self::listing::{ListingOptions, Listings, OpenListing, OpenWalk, PageReply, PageRequest};
 pub(super) use self::response::KeptResponses;

@@ -60,6 +60,7 @@ impl World {
             Item::Late(item) => self.take(*item),
             Item::Reply(reply) => self.reply_arrives(&reply),
             Item::Listed(reply) => self.page_arrives(&reply),
+            Item::Follow(consumer) => self.follow(consumer),
             Item::Retry(request, tries) => self.retry_on_next_node(request, tries),
             Item::WorkloadDriver(number) => self.send_workload_request(number),
             Item::End { host, boot } => {

@@ -69,6 +69,7 @@ impl World {
             self.wait_for(Invariant::ReplicasConverge, equal, diverged);
             self.stay_quiet();
             self.checker.check_final_state(&self.cluster);
+            self.check_feeds();
             self.check_expired_are_collected();
             self.wait_for(Invariant::ListsAreWhole, equal, |world| misindexed_store(&world.cluster));
             self.isolate_regions();

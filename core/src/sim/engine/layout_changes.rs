@@ -13,7 +13,7 @@ use crate::id::NodeId;
 use crate::layout::{Change, ChangeSet, ExclusionReason, RegionChange, RegionId};
 use crate::node::LayoutRequest;
 use crate::sim::world::HostIndex;
-use crate::sim::{Fault, LayoutChange, RegionAction};
+use crate::sim::{Fault, FeedAction, LayoutChange, RegionAction};
 
 /// The time within which the removal of an owner has either completed or been abandoned.
 const REMOVAL_WITHIN: Duration = Duration::from_secs(20);
@@ -27,6 +27,7 @@ impl World {
         match change.as_region() {
             Some(RegionAction::Start(region)) => self.add_in(&region),
             Some(RegionAction::Plant(bug)) => self.plant(bug),
+            None if let Some(FeedAction::Follow(options)) = change.as_feed() => self.start_consumer(host, options),
             _ if !self.cluster.hosts[host].is_running() || self.cluster.hosts[host].paused => {
                 self.spare(host, "its process is not running".into());
             }
@@ -34,6 +35,10 @@ impl World {
             None if let Some(replication) = change.as_replication() => {
                 self.checker.note(Fault::Weigh);
                 self.request_changes(host, replication.into());
+            }
+            None if let Some(FeedAction::Retain(seconds)) = change.as_feed() => {
+                let feed_retention = Some(Duration::from_secs(seconds.into()));
+                self.request_changes(host, ChangeSet { feed_retention, ..ChangeSet::default() });
             }
             None => match self.record_removal(host, change) {
                 Ok(()) => self.request_change(host, change),

@@ -112,8 +112,11 @@ impl World {
         }
     }
 
-    /// Passes a node's page to its walk, or else to a listing client.
+    /// Passes a node's page to its walk or consumer, or else to a listing client.
     pub(super) fn send_page(&mut self, host: HostIndex, page: Token, result: Result<ListPage, ListError>) {
+        if let Some(consumer) = self.consumer_of(page) {
+            return self.pass_to_consumer(consumer, page, result);
+        }
         let mut walks = self.listings.walks.iter_mut();
         let Some((request, token, open)) =
             walks.find_map(|(token, open)| Some((open.pages.remove(&page)?, *token, open)))
@@ -172,5 +175,6 @@ impl World {
         let open = self.listings.open.iter().filter(|(_, listing)| listing.host == host);
         let tokens: Vec<Token> = open.map(|(token, _)| *token).collect();
         tokens.into_iter().for_each(|token| self.fail_page(token, Response::Unreachable));
+        self.fail_consumers_of(host);
     }
 }

@@ -225,6 +225,7 @@ impl World {
             | Item::WorkloadDriver(_)
             | Item::List(_)
             | Item::Listed(_)
+            | Item::Follow(_)
             | Item::StrongRetry(..)
             | Item::Durable { .. }
             | Item::Evaluated { .. }

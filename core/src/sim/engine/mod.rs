@@ -8,6 +8,7 @@ mod corruption_tests;
 mod dispatch;
 pub(super) mod distribution;
 mod faults;
+mod feed;
 mod final_checks;
 mod findings;
 pub(super) mod key_on_disk;
@@ -43,7 +44,7 @@ use crate::id::NodeId;
 use crate::layout::Layout;
 use crate::node::Node;
 use crate::sim::check::{Checker, HealedCore, StrongChecker};
-use crate::sim::clients::{Clients, KeptResponses, Listings, StrongClients, WorkloadDriver};
+use crate::sim::clients::{Clients, Consumer, KeptResponses, Listings, StrongClients, WorkloadDriver};
 use crate::sim::world::{Cluster, HostIndex};
 use crate::sim::{Response, Schedule, Setting, Tally, Verdict, Violation};
 use crate::time::Time;
@@ -64,6 +65,7 @@ pub struct World {
     waiting: BTreeMap<HostIndex, VecDeque<Item>>,
     pub(super) clients: Clients,
     listings: Listings,
+    consumers: Vec<Consumer>,
     strong: StrongClients,
     responses: KeptResponses,
     /// The owners whose removal an operator has requested, and when.
@@ -121,6 +123,7 @@ impl World {
             waiting: BTreeMap::new(),
             clients: Clients::new(recording, setting.strict),
             listings: Listings::default(),
+            consumers: Vec::new(),
             strong: StrongClients::default(),
             responses: KeptResponses::default(),
             removals: BTreeMap::new(),

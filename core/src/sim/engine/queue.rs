@@ -37,6 +37,8 @@ pub(super) enum Item {
     List(Arc<PageRequest>),
     /// A page of keys arrives at a client.
     Listed(Arc<PageReply>),
+    /// The consumer of the change feed with this index sends its next request.
+    Follow(usize),
     /// An fsync completes.
     Durable { host: HostIndex, boot: u64, part: Part, upto: Seq },
     /// An evaluation of programs completes.

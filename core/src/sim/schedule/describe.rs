@@ -274,6 +274,7 @@ fn layout_change(change: &LayoutChange) -> String {
     match change {
         _ if let Some(replication) = change.as_replication() => format!("to change to {replication}"),
         _ if let Some(action) = change.as_region() => format!("{action}"),
+        _ if let Some(action) = change.as_feed() => format!("{action}"),
         LayoutChange::Leave => "to leave the cluster".into(),
         LayoutChange::Remove { node } => format!("to remove {node}"),
         LayoutChange::Replace { old, new } => format!("to replace {old} with {new}"),

@@ -7,7 +7,9 @@ use core::num::NonZeroU16;
 
 use serde::{Deserialize, Serialize};
 
+use super::feed::FeedAction;
 use super::regions::RegionAction;
+use crate::change_log::{pack, unpack};
 use crate::config::{Replication, Strategy};
 use crate::id::NodeId;
 
@@ -16,8 +18,11 @@ use crate::id::NodeId;
 const REPLICATION_PREFIX: &str = "\0replication ";
 /// The same for a [`RegionAction`], followed by its description.
 const REGION_PREFIX: &str = "\0region ";
+/// The same for a [`FeedAction`], followed by its encoding.
+const FEED_PREFIX: &str = "\0feed ";
 
-/// A layout change requested by an operator. [`Self::replication`] and [`Self::region`] create further kinds.
+/// A layout change requested by an operator. [`Self::replication`], [`Self::region`] and [`Self::feed`] create further
+/// kinds.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(from = "Stored", into = "Stored")]
 pub enum LayoutChange {
@@ -73,6 +78,19 @@ impl LayoutChange {
         Self::Strategy { prefix: format!("{REGION_PREFIX}{action}"), strategy: Strategy::default() }
     }
 
+    /// Creates an action that concerns the change feed.
+    #[must_use]
+    pub fn feed(action: &FeedAction) -> Self {
+        Self::Strategy { prefix: format!("{FEED_PREFIX}{}", pack(action)), strategy: Strategy::default() }
+    }
+
+    /// Returns the action, if this one concerns the change feed. Call it before matching on the variants.
+    #[must_use]
+    pub fn as_feed(&self) -> Option<FeedAction> {
+        let Self::Strategy { prefix, .. } = self else { return None };
+        unpack(prefix.strip_prefix(FEED_PREFIX)?)
+    }
+
     /// Returns the action, if this one concerns regions. Call it before matching on the variants.
     #[must_use]
     pub fn as_region(&self) -> Option<RegionAction> {
@@ -103,6 +121,7 @@ enum Stored {
     Strategy { prefix: String, strategy: Strategy },
     Replication(Replication),
     Region(RegionAction),
+    Feed(FeedAction),
 }
 
 impl From<Stored> for LayoutChange {
@@ -118,6 +137,7 @@ impl From<Stored> for LayoutChange {
             Stored::Strategy { prefix, strategy } => Self::Strategy { prefix, strategy },
             Stored::Replication(replication) => Self::replication(replication),
             Stored::Region(action) => Self::region(&action),
+            Stored::Feed(action) => Self::feed(&action),
         }
     }
 }
@@ -127,6 +147,7 @@ impl From<LayoutChange> for Stored {
         match change {
             _ if let Some(replication) = change.as_replication() => Self::Replication(replication),
             _ if let Some(action) = change.as_region() => Self::Region(action),
+            _ if let Some(action) = change.as_feed() => Self::Feed(action),
             LayoutChange::Leave => Self::Leave,
             LayoutChange::Remove { node } => Self::Remove { node },
             LayoutChange::Replace { old, new } => Self::Replace { old, new },

@@ -4,6 +4,7 @@
 pub(super) mod action;
 pub(super) mod consistency;
 pub(super) mod describe;
+pub(super) mod feed;
 pub(super) mod file;
 pub(super) mod layout_change;
 pub(super) mod program;

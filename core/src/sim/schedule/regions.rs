@@ -7,12 +7,19 @@ use core::ops::Range;
 
 use serde::{Deserialize, Serialize};
 
+use super::feed::FEED_SEEDS;
 use crate::id::Region;
 use crate::layout::RegionChange;
 use crate::planted::RegionBug;
 
 /// The seeds whose swarms use regions.
 pub const REGION_SEEDS: Range<u64> = 8_000_000_000_000..9_000_000_000_000;
+
+/// Returns true if a seed's swarm uses regions.
+pub(crate) fn uses_regions(seed: u64) -> bool {
+    REGION_SEEDS.contains(&seed) || FEED_SEEDS.contains(&seed) && seed % 3 == 2
+}
+
 /// A client whose name starts with this requires a strict quorum in every region.
 pub const ALL_REGIONS_CLIENT: &str = "global";
 

@@ -253,6 +253,7 @@ fn describe_layout_change(node: &NodeId, change: &LayoutChange) -> String {
     match change {
         _ if let Some(replication) = change.as_replication() => format!("you asked {node} to change to {replication}"),
         _ if let Some(action) = change.as_region() => format!("you asked {node} {action}"),
+        _ if let Some(action) = change.as_feed() => format!("you asked {node} {action}"),
         LayoutChange::Leave => format!("you asked {node} to leave"),
         LayoutChange::Remove { node } => format!("you removed {node}"),
         LayoutChange::Replace { old, new } => format!("you replaced {old} with {new}"),

@@ -244,6 +244,21 @@ impl Oracle {
         self.keys.get(key).is_some_and(|history| history.acknowledged.iter().any(|write| write.dot == dot))
     }
 
+    /// Returns true if a reader may have got `held` through an unacknowledged write that `stored` has never seen. A
+    /// reader is not shown the tombstones of an absent key.
+    pub(super) fn has_lost_unacknowledged(&self, key: &Key, held: &SiblingSet, stored: &SiblingSet) -> bool {
+        let Some(history) = self.keys.get(key) else { return false };
+        let has_seen = |set: &SiblingSet, dot: Dot| set.context().covers(dot);
+        let is_seen = |dot: Dot| if held.is_empty() { history.may_be_deletion(dot) } else { has_seen(held, dot) };
+        let is_deleted = |dot: Dot| stored.is_empty() && self.is_past_of_acknowledged(key, history, dot);
+        let is_lost = |dot: Dot| !self.is_acknowledged(key, dot) && !has_seen(stored, dot) && !is_deleted(dot);
+        history.minted.keys().any(|dot| is_seen(*dot) && is_lost(*dot))
+    }
+
+    fn is_past_of_acknowledged(&self, key: &Key, history: &History, dot: Dot) -> bool {
+        history.minted.keys().any(|of| history.is_past(dot, *of) && self.is_acknowledged(key, *of))
+    }
+
     /// Returns true if a set holds this write, possibly under the dot of a retry.
     pub(super) fn is_live_in(&self, key: &Key, dot: Dot, set: &SiblingSet) -> bool {
         self.keys.get(key).is_some_and(|history| history.dots_of(dot).any(|dot| set.contains(dot)))

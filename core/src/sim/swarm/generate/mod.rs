@@ -4,6 +4,7 @@
 
 mod crdts;
 mod faults;
+mod feed;
 mod keys;
 mod layout_changes;
 mod listing;
@@ -32,7 +33,9 @@ use self::keys::Keys;
 use crate::config::{Placement, Repair, Replication, Timing};
 use crate::id::{Key, NodeId, RequestKey};
 use crate::rng::Rng;
-use crate::sim::{Action, ClientOperation, CrashEffect, Network, RequestOptions, Schedule, Setting, Step, node_name};
+use crate::sim::{
+    Action, ClientOperation, CrashEffect, FEED_SEEDS, Network, RequestOptions, Schedule, Setting, Step, node_name,
+};
 use crate::time::Time;
 
 /// The focus of a swarm.
@@ -99,18 +102,18 @@ impl Schedule {
     /// Schedules for strong keys, CRDTs and targeted races are shorter, and most have fewer nodes.
     #[must_use]
     pub fn swarm(seed: u64, mode: Mode) -> Self {
-        let has_regions = !regions::sizes(seed, mode).is_empty();
+        let is_plain = regions::sizes(seed, mode).is_empty() && !FEED_SEEDS.contains(&seed);
         let scale = match mode {
             Mode::Safety | Mode::Liveness => FULL,
             Mode::Reconfiguration => RECONFIGURING,
-            Mode::Strong if scenarios::is_focused(seed) && !has_regions => {
+            Mode::Strong if scenarios::is_focused(seed) && is_plain => {
                 return Draw::new(seed, mode, STRONG).focused();
             }
             Mode::Strong => STRONG,
             Mode::Crdt => CRDT,
         };
         three_owners::schedule(seed, mode)
-            .filter(|_| !has_regions)
+            .filter(|_| is_plain)
             .unwrap_or_else(|| Draw::new(seed, mode, scale).schedule())
     }
 
@@ -153,7 +156,7 @@ impl Draw {
         let mut own = Rng::labelled(seed, "keys");
         let mut keys = Keys::draw(&mut own);
         let mut scale = scale;
-        if mode == Mode::Strong && own.chance(STRONG_ONLY_PER_MILLION) {
+        if mode == Mode::Strong && own.chance(STRONG_ONLY_PER_MILLION) && !FEED_SEEDS.contains(&seed) {
             scale.operations = 0;
         }
         let in_regions: u8 = regions::sizes(seed, mode).iter().map(|(_, size)| size).sum();
@@ -204,6 +207,7 @@ impl Draw {
             self.run_programs(&strong::KEYS);
         }
         self.use_regions();
+        self.use_feed();
         self.steps.sort_by_key(|step| step.at);
         Schedule { setting: self.setting, steps: self.steps }
     }

@@ -10,7 +10,7 @@ use crate::id::{Key, NodeId, Region};
 use crate::layout::RegionChange;
 use crate::rng::Rng;
 use crate::sim::{
-    ALL_REGIONS_CLIENT, Action, ClientOperation, LayoutChange, REGION_SEEDS, RegionAction, RequestOptions, Step,
+    ALL_REGIONS_CLIENT, Action, ClientOperation, LayoutChange, RegionAction, RequestOptions, Step, uses_regions,
 };
 use crate::time::Time;
 
@@ -23,7 +23,7 @@ const WARM_UP: Duration = Duration::from_secs(3);
 
 /// Returns the names and sizes of a run's regions, the home region first. Returns none for an ordinary run.
 pub(super) fn sizes(seed: u64, mode: Mode) -> Vec<(Region, u8)> {
-    if !REGION_SEEDS.contains(&seed) || mode == Mode::Liveness {
+    if !uses_regions(seed) || mode == Mode::Liveness {
         return Vec::new();
     }
     let named = |name| Region::new(name).expect("a good name");
@@ -138,7 +138,7 @@ impl Draw {
         self.request_change(at, LayoutChange::region(&RegionAction::Change(change)), rng);
     }
 
-    fn moment(&self, rng: &mut Rng) -> Time {
+    pub(super) fn moment(&self, rng: &mut Rng) -> Time {
         Time(rng.between(ns(SETTLING), ns(self.scale.duration)))
     }
 }

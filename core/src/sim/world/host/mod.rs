@@ -42,7 +42,7 @@ pub(crate) use self::io::HostOutput;
 use self::io::{ProcessInput, from_node_output, from_shard_output, from_strong_output};
 use super::disk::{SimStore, StepCost};
 use super::evaluator::Evaluator;
-use crate::sim::{REGION_SEEDS, Setting};
+use crate::sim::{FEED_SEEDS, REGION_SEEDS, Setting};
 
 /// The number of shards per process: more than one, to exercise routing between them.
 const SHARDS: u32 = 2;
@@ -198,14 +198,14 @@ impl Host {
             planted: setting.planted,
             ..Config::default()
         };
-        let has_regions = REGION_SEEDS.contains(&setting.seed);
+        let is_mixed = (REGION_SEEDS.start..FEED_SEEDS.end).contains(&setting.seed);
         let stream = |part: &str| Rng::labelled(setting.seed, &format!("{part} of {node}"));
         let drive = Drive::new(stream("disk"), setting.sync_max);
         Self {
             state: ProcessState::Crashed,
             boot: 0,
             has_slow_reads: super::slow_reads::SLOW_READ_SEEDS.contains(&setting.seed)
-                || has_regions && setting.seed % 4 == 3,
+                || is_mixed && setting.seed % 4 == 3,
             since: Time::ZERO,
             paused: false,
             slow_by: Duration::ZERO,

@@ -1,0 +1,173 @@
+//! A consumer's position in the feed, and its count of gaps.
+
+use alloc::format;
+use alloc::string::String;
+use core::fmt;
+use core::str::FromStr;
+
+use serde::{Deserialize, Serialize};
+use xxhash_rust::xxh64::xxh64;
+
+use super::error::FeedError;
+use crate::change_log::{LogPosition, pack, unpack};
+use crate::cluster_version::ClusterVersion;
+use crate::id::NodeId;
+use crate::layout::RegionId;
+use crate::listing::ListError;
+use crate::node::RoutingSnapshot;
+use crate::sorted::SortedMap;
+use crate::wire;
+
+/// The start of a cursor's text, which names its encoding.
+const TAG: &str = "c1.";
+
+/// A short hash, because a cursor has two for every node.
+type Fingerprint<const BYTES: usize> = [u8; BYTES];
+pub(super) type NodeTag = Fingerprint<4>;
+
+fn fingerprint<const BYTES: usize>(value: &impl Serialize) -> Fingerprint<BYTES> {
+    *xxh64(&wire::encode(value), 0).to_le_bytes().first_chunk().expect("at most eight bytes")
+}
+
+pub(super) fn tag(node: &NodeId) -> NodeTag {
+    fingerprint(node)
+}
+
+/// A position in the change feed. It works on every node of the region that issued it.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Cursor {
+    cluster: Fingerprint<8>,
+    region: RegionId,
+    /// The epoch and version of the newest layout under which it was used.
+    pub(super) layout: (u32, u64),
+    generation: u32,
+    /// The region's retired stores when the cursor last reached the end of every log.
+    retired: u32,
+    /// The least write quorum since then.
+    write_quorum: u8,
+    /// A store that is not listed is read from its start.
+    pub(super) stores: SortedMap<NodeTag, Entry>,
+}
+
+/// The state of one store's log.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Entry {
+    /// The store that last responded for this node.
+    store: Fingerprint<2>,
+    /// The last row that was passed.
+    pub(super) position: LogPosition,
+    pub(super) is_gap: bool,
+}
+
+impl Cursor {
+    /// Creates a cursor that has read nothing.
+    pub(super) fn new(routing: &RoutingSnapshot) -> Result<Self, FeedError> {
+        let rings = &routing.rings;
+        if rings.layout().cluster_version() < ClusterVersion::FEED {
+            return Err(ListError::UpgradeUnfinished.into());
+        }
+        let feed = rings.layout().feed().ok_or(FeedError::Disabled)?;
+        Ok(Self {
+            cluster: fingerprint(&routing.cluster),
+            region: rings.region(),
+            layout: (rings.id.epoch, rings.id.version),
+            generation: feed.generation,
+            retired: feed.retired_in(rings.region()),
+            write_quorum: rings.replication().among(rings.ring().owners().len()).w.get(),
+            stores: SortedMap::new(),
+        })
+    }
+
+    /// Returns this cursor under a node's layout.
+    pub(super) fn resume(&self, routing: &RoutingSnapshot) -> Result<Self, FeedError> {
+        let rings = &routing.rings;
+        if self.cluster != fingerprint(&routing.cluster) {
+            return Err(FeedError::OtherCluster);
+        }
+        if self.layout > (rings.id.epoch, rings.id.version) {
+            let reason =
+                format!("it has not learnt layout version {}, under which the cursor was issued", self.layout.1);
+            return Err(ListError::NotReady { reason }.into());
+        }
+        let fresh = Self::new(routing)?;
+        if self.region != fresh.region {
+            return Err(FeedError::OtherRegion);
+        }
+        if (self.layout.0, self.generation) != (fresh.layout.0, fresh.generation) {
+            return Err(FeedError::Invalidated);
+        }
+        let entry = |node: &NodeId| {
+            let entry = self.stores.get(&tag(node))?;
+            Some((tag(node), Entry { is_gap: entry.is_gap && !self.has_retired(routing, node), ..*entry }))
+        };
+        let stores = rings.ring().owners().iter().filter_map(|owner| entry(&owner.node)).collect();
+        let write_quorum = self.write_quorum.min(fresh.write_quorum);
+        let cursor = Self { retired: self.retired, write_quorum, stores, ..fresh };
+        cursor.check_gaps(routing).map(|()| cursor)
+    }
+
+    fn retired_since(&self, routing: &RoutingSnapshot) -> u32 {
+        routing.rings.layout().feed().map_or(0, |feed| feed.retired_in(self.region).wrapping_sub(self.retired))
+    }
+
+    /// Returns true if the layout has counted the store that last responded for a node, so that it is not counted twice.
+    pub(super) fn has_retired(&self, routing: &RoutingSnapshot, node: &NodeId) -> bool {
+        self.retired_since(routing) > 0 && self.entry(node).store != store_of(routing, node)
+    }
+
+    pub(super) fn check_gaps(&self, routing: &RoutingSnapshot) -> Result<(), FeedError> {
+        let trimmed = self.stores.values().filter(|entry| entry.is_gap).count() as u32;
+        let retired = self.retired_since(routing);
+        if trimmed.saturating_add(retired) < self.write_quorum.into() {
+            return Ok(());
+        }
+        Err(FeedError::Gaps { trimmed, retired })
+    }
+
+    pub(super) fn entry(&self, node: &NodeId) -> Entry {
+        self.stores.get(&tag(node)).copied().unwrap_or_default()
+    }
+
+    /// Records what a node's present store has reported.
+    pub(super) fn update(&mut self, routing: &RoutingSnapshot, node: &NodeId, position: LogPosition, is_gap: bool) {
+        let is_gap = is_gap || self.entry(node).is_gap;
+        self.stores.insert(tag(node), Entry { store: store_of(routing, node), position, is_gap });
+    }
+
+    /// Forgets all gaps, because the end of every log has been reached.
+    pub(super) fn clear_gaps(&mut self, routing: &RoutingSnapshot) {
+        if let Ok(fresh) = Self::new(routing) {
+            (self.retired, self.write_quorum) = (fresh.retired, fresh.write_quorum);
+            self.stores.values_mut().for_each(|entry| entry.is_gap = false);
+        }
+    }
+
+    /// Returns true if both count the same gaps under the same layout.
+    pub(super) fn has_gaps_of(&self, other: &Self) -> bool {
+        let counts = |it: &Self| {
+            let gaps = it.stores.values().filter(|entry| entry.is_gap).count();
+            (it.layout, it.retired, it.write_quorum, gaps)
+        };
+        counts(self) == counts(other)
+    }
+}
+
+fn store_of(routing: &RoutingSnapshot, node: &NodeId) -> Fingerprint<2> {
+    fingerprint(&routing.rings.layout().role(node).map(|role| role.store))
+}
+
+impl fmt::Display for Cursor {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let text: String = pack(&(self, fingerprint::<4>(self)));
+        write!(f, "{TAG}{text}")
+    }
+}
+
+impl FromStr for Cursor {
+    type Err = FeedError;
+
+    fn from_str(text: &str) -> Result<Self, FeedError> {
+        let cursor: Option<(Self, Fingerprint<4>)> = text.strip_prefix(TAG).and_then(unpack);
+        cursor.map(|(cursor, _)| cursor).filter(|cursor| format!("{cursor}") == text).ok_or(FeedError::Malformed)
+    }
+}

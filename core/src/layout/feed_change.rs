@@ -1,0 +1,52 @@
+//! Keeps a layout's [`FeedTerms`] up to date.
+
+use core::time::Duration;
+
+use super::feed::FeedTerms;
+use super::{ChangeError, Layout};
+use crate::cluster_version::ClusterVersion;
+use crate::config::ClusterConfig;
+
+impl Layout {
+    /// Returns the retention of the change feed, which is zero if the feed is disabled.
+    #[must_use]
+    pub fn feed_retention(&self) -> Duration {
+        Duration::from_secs(self.feed().map_or(0, |feed| feed.retention_s.into()))
+    }
+
+    /// Returns the terms of the change feed, if it is enabled.
+    pub(crate) fn feed(&self) -> Option<&FeedTerms> {
+        self.terms.feed().filter(|feed| feed.retention_s > 0)
+    }
+
+    pub(super) fn set_feed_retention(&mut self, retention: Duration) -> Result<(), ChangeError> {
+        let retention_s = u32::try_from(retention.as_secs()).unwrap_or(u32::MAX);
+        let before = self.terms.feed().cloned().unwrap_or_default();
+        if retention_s == before.retention_s || self.terms.set_feed(FeedTerms { retention_s, ..before }) {
+            Ok(())
+        } else {
+            Err(ChangeError::Unfinished { needed: ClusterVersion::FEED, level: self.cluster_version() })
+        }
+    }
+
+    /// Records what the step from `before` means for cursors.
+    pub(super) fn update_feed(&mut self, before: &Self, cluster: &ClusterConfig) {
+        let Some(mut feed) = self.feed().cloned() else { return };
+        if before.feed().is_none()
+            || before.epoch != self.epoch
+            || before.replication(cluster) != self.replication(cluster)
+        {
+            let id = self.id();
+            feed.generation = (id.hash ^ id.version) as u32;
+        }
+        // The only owner gets a new actor at every start, and keeps its log.
+        let is_alone = |node| before.is_alone(node) && self.is_owner(node);
+        for (node, role) in before.roles().filter(|(node, _)| !is_alone(node)) {
+            if self.role(node).is_none_or(|now| now.store != role.store) {
+                let retired = feed.retired.entry(before.region_id_of(node)).or_default();
+                *retired = retired.wrapping_add(1);
+            }
+        }
+        self.terms.set_feed(feed);
+    }
+}

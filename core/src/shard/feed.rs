@@ -1,0 +1,133 @@
+//! Reads of change logs between nodes: serves this shard's log, and relays the queries of [`crate::feed::FeedWalk`],
+//! with retries.
+
+use alloc::boxed::Box;
+use alloc::collections::BTreeMap;
+use alloc::vec::Vec;
+use core::time::Duration;
+
+use super::interface::Output;
+use super::store::Context;
+use crate::change_log::{LogPage, LogQuery};
+use crate::hash::Slice;
+use crate::id::{NodeId, RequestId, Token};
+use crate::layout::LayoutId;
+use crate::limits;
+use crate::listing::{ListError, ListPage, ListRequest};
+use crate::message::{FeedMessage, Rejection};
+use crate::storage::Storage;
+use crate::time::Time;
+
+/// The retry interval for a query that got no response, or found another layout.
+const RETRY_INTERVAL: Duration = Duration::from_millis(100);
+
+/// A query that awaits its page.
+#[derive(Clone, Debug)]
+struct Poll {
+    token: Token,
+    node: NodeId,
+    slice: Slice,
+    query: LogQuery,
+    due: Time,
+    interval: Duration,
+    deadline: Time,
+}
+
+/// The queries that this shard relays.
+#[derive(Clone, Debug, Default)]
+pub(super) struct LogPolls(BTreeMap<RequestId, Poll>);
+
+impl LogPolls {
+    pub(super) fn due(&self) -> Option<Time> {
+        self.0.values().map(|poll| poll.due).min()
+    }
+
+    pub(super) fn begin<S: Storage>(
+        &mut self,
+        context: &mut Context<S>,
+        token: Token,
+        request: &ListRequest,
+        (node, query): (NodeId, LogQuery),
+    ) {
+        let now = context.effects.now;
+        let deadline = now + request.timeout.unwrap_or(context.start.config.request_timeout);
+        let mut poll =
+            Poll { token, node, slice: request.slice(), query, due: now, interval: RETRY_INTERVAL, deadline };
+        let id = context.next_request_id();
+        if self.0.len() < limits::FEED_POLLS_MAX && poll.send(context, id) {
+            self.0.insert(id, poll);
+        } else {
+            poll.respond(context, None);
+        }
+    }
+
+    pub(super) fn on_time<S: Storage>(&mut self, context: &mut Context<S>) {
+        self.0.retain(|id, poll| {
+            let is_open = poll.due > context.effects.now || poll.send(context, *id);
+            if !is_open {
+                poll.respond(context, None);
+            }
+            is_open
+        });
+    }
+
+    pub(super) fn on_message<S: Storage>(
+        &mut self,
+        context: &mut Context<S>,
+        from: &NodeId,
+        slice: Slice,
+        (id, message): (RequestId, FeedMessage),
+    ) {
+        match message {
+            FeedMessage::Query(layout, query) => {
+                let page = FeedMessage::Page(serve(context, from, layout, query));
+                // A cursor must never point at a row that a crash can undo.
+                context.send_once_durable(from.clone(), slice, page.into_message(id));
+            }
+            // The nodes exchange their layouts before the next attempt.
+            FeedMessage::Page(Err(Rejection::Layout)) => {}
+            FeedMessage::Page(result) => {
+                if self.0.get(&id).is_some_and(|poll| poll.node == *from)
+                    && let Some(poll) = self.0.remove(&id)
+                {
+                    poll.respond(context, result.ok());
+                }
+            }
+        }
+    }
+}
+
+impl Poll {
+    /// Sends the query. Returns false if it is too late for that.
+    fn send<S: Storage>(&mut self, context: &mut Context<S>, id: RequestId) -> bool {
+        let now = context.effects.now;
+        let routing = context.routing.as_ref().filter(|routing| !routing.down.contains(&self.node));
+        let Some(layout) = routing.map(|routing| routing.rings.id).filter(|_| now < self.deadline) else {
+            return false;
+        };
+        (self.due, self.interval) = (self.deadline.min(now + self.interval), self.interval * 2);
+        context.send(self.node.clone(), self.slice, FeedMessage::Query(layout, self.query).into_message(id));
+        true
+    }
+
+    fn respond<S: Storage>(&self, context: &mut Context<S>, page: Option<LogPage>) {
+        let missed = || ListError::QuorumNotMet { able: 0, needed: 1, missing: Vec::from([self.node.clone()]) };
+        let result = Box::new(page.as_ref().map(ListPage::of_log).ok_or_else(missed));
+        context.effects.push(Output::Listed { token: self.token, result });
+    }
+}
+
+fn serve<S: Storage>(
+    context: &mut Context<S>,
+    from: &NodeId,
+    layout: LayoutId,
+    query: LogQuery,
+) -> Result<LogPage, Rejection> {
+    context.check_layout(from, layout)?;
+    // Until the layout names this store, it has not counted the previous one as retired.
+    let role = context.routing().rings.layout().role(&context.start.node);
+    if role.is_none_or(|role| role.store != context.start.actor) {
+        return Err(Rejection::NotSynced);
+    }
+    context.read_log(query).map_err(Rejection::Storage)
+}

@@ -1,0 +1,38 @@
+//! What a shard knows of its change log in memory.
+
+use super::by_slice::BySlice;
+use super::feed_rows::SliceLog;
+use crate::change_log::LogPosition;
+use crate::hash::Slice;
+use crate::shard::interface::Start;
+use crate::storage::{Storage, StorageError};
+use crate::time::Time;
+
+#[derive(Clone, Debug)]
+pub(super) struct FeedState {
+    pub(super) logs: BySlice<SliceLog>,
+    /// No further row gets a position up to this one.
+    pub(super) closed_to: LogPosition,
+    /// The slices that have rows, one bit each.
+    pub(super) filled: u64,
+    pub(super) bytes: u64,
+    pub(super) started: Time,
+}
+
+impl FeedState {
+    pub(super) fn read<S: Storage>(storage: &S, start: &Start, now: Time) -> Result<Self, StorageError> {
+        let latest = LogPosition::at(start.boot, now);
+        let mut state = Self { logs: BySlice::new(), closed_to: latest, filled: 0, bytes: 0, started: now };
+        for &slice in &start.slices {
+            state.set(slice, SliceLog::read(storage, slice, latest)?);
+        }
+        Ok(state)
+    }
+
+    pub(super) fn set(&mut self, slice: Slice, log: SliceLog) {
+        self.bytes = self.bytes + log.bytes() - self.logs.get(slice).map_or(0, SliceLog::bytes);
+        self.filled = self.filled & !(1 << slice.number()) | u64::from(!log.is_empty()) << slice.number();
+        self.closed_to = self.closed_to.max(log.head.position);
+        self.logs.insert(slice, log);
+    }
+}
