@@ -30,7 +30,7 @@ pub(crate) const TRY_MIN: Duration = Duration::from_millis(100);
 const CHANGE_TRY_MAX: Duration = Duration::from_secs(5);
 /// The initial backoff after a round in which every node failed. It doubles with each round.
 pub(crate) const PAUSE_MIN: Duration = Duration::from_millis(10);
-const PAUSE_MAX: Duration = Duration::from_secs(1);
+pub(crate) const PAUSE_MAX: Duration = Duration::from_secs(1);
 /// The minimum interval between layout refreshes.
 const REFRESH_INTERVAL: Duration = Duration::from_millis(200);
 /// The time for which a new client waits for its probes of the advertised addresses.
@@ -150,6 +150,12 @@ impl Client {
     #[must_use]
     pub fn in_all_regions(&self) -> Self {
         Self(self.0.clone(), Regions::All)
+    }
+
+    /// Returns a client whose reads and writes of eventual keys need a strict quorum.
+    #[doc(hidden)]
+    pub fn strictly(self) -> Self {
+        Self(self.0, Regions::LocalOwners)
     }
 
     /// Makes idle watches probe their node, so they fail over within 2 s if it hangs. That costs a connection for each watch.

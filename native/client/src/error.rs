@@ -13,6 +13,8 @@ pub struct Error {
     message: String,
     may_appear: bool,
     is_retryable: bool,
+    /// True for a server error that is not from a node.
+    is_from_proxy: bool,
     /// The error response, if a node sent one.
     details: Option<Box<ErrorBody>>,
 }
@@ -52,6 +54,8 @@ pub enum ErrorKind {
     /// The endpoints now belong to another cluster, for example a rebuilt one. Connect again to use it, and discard all
     /// contexts, revisions and locks.
     WrongCluster,
+    /// The cluster has no change feed: it is disabled, or the nodes need an upgrade.
+    FeedDisabled,
 }
 
 impl Error {
@@ -113,7 +117,7 @@ impl Error {
     }
 
     const fn new(kind: ErrorKind, message: String) -> Self {
-        Self { kind, message, may_appear: false, is_retryable: false, details: None }
+        Self { kind, message, may_appear: false, is_retryable: false, is_from_proxy: false, details: None }
     }
 
     /// Marks the error as one that no retry can overcome.
@@ -157,6 +161,20 @@ impl Error {
         self.is_retryable
     }
 
+    /// Returns true if a client that has connected should wait for the error to pass. That includes a proxy's.
+    #[doc(hidden)]
+    pub const fn is_transient(&self) -> bool {
+        self.is_retryable || self.is_from_proxy
+    }
+
+    /// Adapts the error to a request for changes.
+    pub(crate) fn of_the_feed(mut self) -> Self {
+        if matches!(self.code(), Some("conflict" | "upgrade_unfinished" | "not_found")) {
+            (self.kind, self.is_retryable) = (ErrorKind::FeedDisabled, false);
+        }
+        self
+    }
+
     /// Combines this error with that of an earlier attempt. An error response takes precedence over an unreachable
     /// node.
     pub(crate) fn after(self, earlier: Option<Self>) -> Self {
@@ -176,7 +194,8 @@ impl Error {
         let Some(body) = ErrorBody::parse(&response.body) else {
             // A proxy may have passed the request on before it failed.
             let error = Self::not_understood(format!("the endpoint is not a Quorate node: {}", response.summary()));
-            return Self { may_appear: response.status.is_server_error(), ..error };
+            let is_from_proxy = response.status.is_server_error();
+            return Self { may_appear: is_from_proxy, is_from_proxy, ..error };
         };
         let code = body.code.as_str();
         let kind = match (code, response.status) {
@@ -198,7 +217,7 @@ impl Error {
         let has_started = matches!(code, "quorum_not_met" | "timeout" | "disk_full" | "storage_failed" | "internal");
         let may_appear = stated_outcome(&response.body).unwrap_or(has_started);
         let message = format!("{} ({code})", body.message);
-        Self { kind, message, may_appear, is_retryable: body.retryable, details: Some(Box::new(body)) }
+        Self { may_appear, is_retryable: body.retryable, details: Some(Box::new(body)), ..Self::new(kind, message) }
     }
 }
 

@@ -15,6 +15,12 @@
 #![doc = include_str!("../examples/siblings.rs")]
 //! ```
 //!
+//! # The change feed
+//!
+//! ```no_run
+#![doc = include_str!("../examples/feed.rs")]
+//! ```
+//!
 //! # Transactions
 //!
 //! ```no_run
@@ -51,6 +57,8 @@ mod error;
 #[cfg(not(target_arch = "wasm32"))]
 mod eventual;
 #[cfg(not(target_arch = "wasm32"))]
+mod feed;
+#[cfg(not(target_arch = "wasm32"))]
 mod group;
 #[cfg(not(target_arch = "wasm32"))]
 mod keys;
@@ -82,6 +90,8 @@ pub use self::change::{Change, Changed};
 pub use self::client::{Client, ClientOptions};
 #[cfg(not(target_arch = "wasm32"))]
 pub use self::error::{Error, ErrorKind};
+#[cfg(not(target_arch = "wasm32"))]
+pub use self::feed::{Feed, FeedEvent, KeyState};
 #[cfg(not(target_arch = "wasm32"))]
 pub use self::keys::Keys;
 #[cfg(not(target_arch = "wasm32"))]

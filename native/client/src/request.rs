@@ -38,6 +38,8 @@ pub enum Quorum {
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Regions {
     Local,
+    /// The local region, without fallback nodes.
+    LocalOwners,
     All,
 }
 
@@ -46,6 +48,7 @@ impl Regions {
     pub(crate) const fn query(self) -> &'static str {
         match self {
             Self::Local => "",
+            Self::LocalOwners => "sloppy=false&",
             Self::All => "regions=all&",
         }
     }
@@ -108,6 +111,8 @@ pub struct Request {
     pub(crate) is_change: bool,
     /// True if it must be sent in a batch, however large it is.
     pub(crate) needs_batch: bool,
+    /// The time for which the node may wait for a change, beyond any timeout.
+    wait: Duration,
 }
 
 impl Request {
@@ -182,11 +187,18 @@ impl Request {
     }
 
     /// Makes a listing sorted, and limits it to a range.
-    pub(crate) fn sorted(mut self, from: Option<&str>, to: Option<&str>) -> Self {
+    pub fn sorted(mut self, from: Option<&str>, to: Option<&str>) -> Self {
         self.set("order", Some("key"));
         self.set("from", from.map(encoded));
         self.set("to", to.map(encoded));
         self
+    }
+
+    /// Builds a request for the next page of the change feed.
+    pub(crate) fn changes(prefix: &str, since: &str, wait: Duration) -> Self {
+        let (prefix, since, wait_ms) = (encoded(prefix), encoded(since), wait.as_millis());
+        let target = format!("/api/v1/changes?prefix={prefix}&since={since}&wait_ms={wait_ms}&");
+        Self { wait, ..Self::about(Method::GET, None, target) }
     }
 
     /// Builds a request that deletes the next page of keys with a prefix.
@@ -304,6 +316,7 @@ impl Request {
             batched: 0,
             is_change: false,
             needs_batch: false,
+            wait: Duration::ZERO,
         }
     }
 
@@ -350,7 +363,7 @@ impl Request {
                 head = head.header(name, value);
             }
         }
-        connection.send(head, self.body.clone(), limit).await
+        connection.send(head, self.body.clone(), limit + self.wait).await
     }
 }
 

@@ -53,6 +53,7 @@ struct Cli {
 }
 
 #[derive(Debug, Subcommand)]
+#[expect(clippy::large_enum_variant, reason = "a process parses one command")]
 enum Command {
     /// Run a node, which serves clients, peers and the web UI on one port.
     ///
@@ -122,6 +123,15 @@ enum Command {
     /// Keys that exist in the cluster are replaced, and no key is deleted. So it is safe to run again, until applications
     /// write to the cluster. Keys that do not fit are named, the rest is imported, and the exit code is 1.
     Import(Box<import::ImportArguments>),
+    /// Follow the change feed of eventual keys, and print each response as a line of JSON.
+    ///
+    /// The cluster needs `quorate layout apply --feed-retention`. The exit code is 1 if changes may be missing.
+    Changes(commands::changes::ChangesArguments),
+    /// Copy the eventual keys with a prefix to another cluster, and keep them up to date.
+    ///
+    /// The source needs `quorate layout apply --feed-retention`. Keys with the prefix that the source lacks are deleted
+    /// from the target. The mirror resumes from its state file, and waits while either cluster is unavailable.
+    Mirror(Box<backup::mirror::MirrorArguments>),
     #[command(flatten)]
     Client(ClientCommand),
 }
@@ -179,7 +189,9 @@ pub fn run() -> ExitCode {
             Ok(source) => block_on(import::run(&arguments, &source)),
             Err(error) => fail(&error, USAGE),
         },
-        Command::Client(command) => run_client(command),
+        Command::Changes(arguments) => run_client(true, commands::changes::run(arguments, &mut Stdout)),
+        Command::Mirror(arguments) => run_client(false, backup::mirror::run(*arguments, &mut Stdout)),
+        Command::Client(command) => run_client(command.is_listing(), commands::run(command, &mut Stdout)),
     }
 }
 
@@ -314,15 +326,15 @@ fn complete(shell: Shell) -> ExitCode {
     print(String::from_utf8_lossy(&script))
 }
 
-fn run_client(command: ClientCommand) -> ExitCode {
+/// Runs a client command. A listing ends when its output has no reader.
+fn run_client(is_listing: bool, command: impl Future<Output = Result<(), ClientError>>) -> ExitCode {
     let runtime = match tokio::runtime::Builder::new_current_thread().enable_all().build() {
         Ok(runtime) => runtime,
         Err(error) => return fail(&error, 1),
     };
-    let (is_listing, mut out) = (command.is_listing(), Stdout);
     let result = runtime.block_on(async {
         tokio::select! {
-            result = commands::run(command, &mut out) => result,
+            result = command => result,
             () = console::stdout_closed(), if is_listing => Ok(()),
         }
     });

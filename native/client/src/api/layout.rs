@@ -118,13 +118,16 @@ pub struct LayoutChanges<N: Ord = String, Z = String, S = String> {
     /// The new replication factor and default quorums.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub replication: Option<ReplicationChange>,
+    /// The time for which the change feed keeps changes, in seconds, up to a year; 0 disables it.
+    #[serde(deserialize_with = "super::fields::whole", skip_serializing_if = "Option::is_none")]
+    pub feed_retention_s: Option<u64>,
 }
 
 // A derive would require `Default` of the parameters.
 impl<N: Ord, Z, S> Default for LayoutChanges<N, Z, S> {
     fn default() -> Self {
         let (base, rename_region, add_region, home_region, remove_region) = Default::default();
-        let (remove, replace, weight, zone, strategy, replication) = Default::default();
+        let (remove, replace, weight, zone, strategy, replication, feed_retention_s) = Default::default();
         Self {
             base,
             rename_region,
@@ -137,6 +140,7 @@ impl<N: Ord, Z, S> Default for LayoutChanges<N, Z, S> {
             zone,
             strategy,
             replication,
+            feed_retention_s,
         }
     }
 }
@@ -202,6 +206,9 @@ pub struct LayoutDetails {
     /// The home region; absent if the node's release predates regions.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub home_region: Option<String>,
+    /// The retention of the change feed in seconds, or 0 if it is disabled; absent if the node's release predates it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub feed_retention_s: Option<u64>,
 }
 
 /// The data movement that layout changes would cause.
@@ -216,6 +223,9 @@ pub struct PlanDetails {
     /// N, R and W after the changes; absent if they stay the same.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub replication: Option<LayoutReplication>,
+    /// The retention of the change feed after the changes, in seconds; absent if it stays the same.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub feed_retention_s: Option<u64>,
     /// The guarantees that the changes weaken, and the full disks that would stall them.
     #[serde(default)]
     pub warnings: Vec<String>,

@@ -351,6 +351,9 @@ pub struct StatusDetails {
     /// The regions of the layout, oldest first.
     #[serde(default)]
     pub regions: Vec<RegionStatus>,
+    /// The change feed; absent if the node's release predates it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub feed: Option<super::FeedStatus>,
 }
 
 /// A region, as one node sees it.

@@ -4,6 +4,7 @@
 mod crdt;
 mod file;
 mod gap;
+pub(super) mod mirror;
 mod requests;
 mod restore;
 mod revision;

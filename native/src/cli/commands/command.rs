@@ -33,6 +33,7 @@ use crate::server::config::DurationSetting;
 
 /// The commands that send requests to a cluster.
 #[derive(Clone, Debug, Subcommand)]
+#[expect(clippy::large_enum_variant, reason = "a process parses one command")]
 pub enum ClientCommand {
     /// Read a key: a plain value, or a counter, set or map as JSON.
     Get {

@@ -2,6 +2,7 @@
 //! shown as a plan first, and applied only after confirmation.
 
 use std::io::{self, IsTerminal as _, Write as _};
+use std::time::Duration;
 
 use bytes::Bytes;
 use clap::{Args, Subcommand};
@@ -21,7 +22,7 @@ use crate::cli::remote::arguments::ClientArguments;
 use crate::cli::remote::error::ClientError;
 use crate::cli::remote::output::{accepted, parsed, print_json, show};
 use crate::cli::remote::table;
-use crate::server::config::{Endpoint, parse_endpoint, parse_strategy};
+use crate::server::config::{DurationSetting, Endpoint, parse_endpoint, parse_strategy};
 
 /// How often `--yes` plans again because the layout has changed.
 const REPLANS_MAX: u32 = 5;
@@ -167,6 +168,9 @@ pub struct ChangeArguments {
     /// Rename a region; no data moves
     #[arg(long, value_name = "OLD=NEW,..", value_delimiter = ',', value_parser = parse_pair)]
     rename_region: Vec<(String, String)>,
+    /// Enable the change feed, and keep changes for this long, such as 24h; 0 disables it
+    #[arg(long, value_name = "DURATION", value_parser = parse_retention)]
+    feed_retention: Option<u64>,
 }
 
 impl ChangeArguments {
@@ -183,7 +187,23 @@ impl ChangeArguments {
         [request.add_region, request.remove_region, request.home_region] =
             [self.add_region, self.remove_region, self.home_region].map(|region| region.map(String::from));
         request.replication = ReplicationChange::new(self.replication_factor, self.read_quorum, self.write_quorum);
+        request.feed_retention_s = self.feed_retention;
         request
+    }
+}
+
+/// Parses a duration into seconds, rounded up.
+fn parse_retention(text: &str) -> Result<u64, String> {
+    let DurationSetting(retention) =
+        if text == "0" { "0s" } else { text }.parse().map_err(|error| format!("{error}"))?;
+    Ok(retention.as_secs().saturating_add((retention.subsec_nanos() > 0).into()))
+}
+
+/// Describes the retention of the change feed.
+pub(super) fn retention_text(seconds: u64) -> String {
+    match seconds {
+        0 => "disabled".into(),
+        _ => format!("retention {}", humantime::format_duration(Duration::from_secs(seconds))),
     }
 }
 
@@ -354,7 +374,7 @@ fn changed_text(LayoutVersionResponse { version, .. }: &LayoutVersionResponse) -
 }
 
 fn layout_text(details: &LayoutDetails, owners: Vec<OwnerDetails>, client: &ClientArguments) -> String {
-    let LayoutDetails { layout, replication, home_region, .. } = details;
+    let LayoutDetails { layout, replication, home_region, feed_retention_s, .. } = details;
     let LayoutProgress { slices, read, passed, .. } = layout.progress;
     // Scripts read the columns of a cluster without regions by position.
     let has_regions = owners.iter().flat_map(|owner| &owner.region).any(|name| name != Region::default().as_str());
@@ -372,6 +392,7 @@ fn layout_text(details: &LayoutDetails, owners: Vec<OwnerDetails>, client: &Clie
         &format!("layout {} (epoch {}, hash {}), level {cluster_version}\n", layout.version, layout.epoch, layout.hash);
     let older = if layout.active_versions.len() > 1 { "; the quorums of older active versions apply too" } else { "" };
     shown.extend(replication.map(|replication| format!("replication: {}{older}\n", replication_text(replication))));
+    shown.extend(feed_retention_s.filter(|it| *it > 0).map(|it| format!("change feed: {}\n", retention_text(it))));
     let strategies: Vec<_> = layout.strategies.iter().map(|(prefix, name)| format!("{prefix}={name}")).collect();
     shown += &format!("strategies: {}\n", listed(&strategies).as_deref().unwrap_or("=siblings"));
     let active: Vec<String> = layout.active_versions.iter().map(u64::to_string).collect();
@@ -417,7 +438,7 @@ fn replication_text(LayoutReplication { n, r, w, .. }: LayoutReplication) -> Str
     format!("n={n} r={r} w={w}")
 }
 
-fn plan_text(PlanDetails { plan, replication, warnings, .. }: &PlanDetails) -> String {
+fn plan_text(PlanDetails { plan, replication, feed_retention_s, warnings, .. }: &PlanDetails) -> String {
     let transfer = |PlanTransfer { percent, ranges, bytes }| match bytes {
         _ if ranges == 0 => "nothing".to_owned(),
         Some(bytes) => format!("{percent:.2}% in {ranges} ranges, about {bytes} bytes"),
@@ -432,6 +453,7 @@ fn plan_text(PlanDetails { plan, replication, warnings, .. }: &PlanDetails) -> S
     shown += &format!("planned for layout {}, which would become {}\n", plan.base, plan.version);
     shown
         .extend(replication.map(|replication| format!("replication would become {}\n", replication_text(replication))));
+    shown.extend(feed_retention_s.map(|it| format!("change feed afterwards: {}\n", retention_text(it))));
     shown.extend(warnings.iter().map(|warning| format!("warning: {warning}\n")));
     if let Some(nodes) = listed(&plan.waits_for) {
         shown += &format!("it cannot complete without {nodes} (down or unreachable)\n");

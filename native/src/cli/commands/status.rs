@@ -12,7 +12,7 @@ use quorate_client::api::{
 use quorate_client::transport::Call;
 use quorate_core::id::Region;
 
-use super::ownership::waiting_text;
+use super::ownership::{retention_text, waiting_text};
 use crate::cli::remote::arguments::ClientArguments;
 use crate::cli::remote::error::ClientError;
 use crate::cli::remote::output::{accepted, parsed, print_json};
@@ -46,7 +46,7 @@ pub(super) async fn health(client: &ClientArguments) -> Result<ClusterHealthResp
 }
 
 fn status_text(
-    StatusDetails { status, key_index_percent, region, regions, .. }: StatusDetails,
+    StatusDetails { status, key_index_percent, region, regions, feed, .. }: StatusDetails,
     health: Option<&ClusterHealthResponse>,
     warnings: Vec<NodeWarning>,
     client: &ClientArguments,
@@ -85,7 +85,10 @@ fn status_text(
     let blocked = blocker.and_then(blocked_text).map(|text| ("collection", text));
     let warnings = warnings.into_iter().map(|warning| ("warning", warning.message));
     let regions = region_texts(region, &regions).into_iter().map(|text| ("region", text));
+    let feed = feed.filter(|feed| feed.retention_s > 0);
+    let feed = feed.map(|it| ("change feed", format!("{}, {} bytes", retention_text(it.retention_s), it.log_bytes)));
     let rows = rows
+        .chain(feed)
         .chain(regions)
         .chain(strong)
         .chain(rebalancing)

@@ -45,6 +45,32 @@ pub struct ClientArguments {
     pin: Arc<OnceLock<ClusterPin>>,
     #[arg(skip)]
     needs_all_regions: bool,
+    /// True if these are [`TargetArguments`], whose flags errors must name.
+    #[arg(skip)]
+    is_target: bool,
+}
+
+/// The flags for a second cluster.
+#[derive(Args, Debug)]
+pub(crate) struct TargetArguments {
+    /// Any nodes of the target cluster, as HOST:PORT or URLs, separated by commas
+    #[arg(long, required = true, value_name = "HOST:PORT", value_parser = parse_endpoints)]
+    to: Vec<EndpointList>,
+    /// Access token for the target; prefer the environment variable
+    #[arg(long, env = "QUORATE_TO_TOKEN", value_name = "TOKEN", hide_env_values = true, value_parser = TokenParser)]
+    to_token: Option<String>,
+    /// Connect to the target over TLS, and verify its nodes against this CA certificate (PEM)
+    #[arg(long, env = "QUORATE_TO_TLS_CA", value_name = "FILE")]
+    #[arg(value_parser = PathBufValueParser::new().map(path_without_line_end))]
+    to_tls_ca: Option<PathBuf>,
+}
+
+impl TargetArguments {
+    pub(crate) fn client(&self) -> ClientArguments {
+        let (endpoint, token, tls_ca) = (self.to.clone(), self.to_token.clone(), self.to_tls_ca.clone());
+        let (json, preferred, pin, needs_all_regions) = Default::default();
+        ClientArguments { endpoint, token, tls_ca, json, preferred, pin, needs_all_regions, is_target: true }
+    }
 }
 
 /// One value of `--endpoint`.
@@ -72,11 +98,18 @@ struct TokenParser;
 impl TypedValueParser for TokenParser {
     type Value = String;
 
-    fn parse_ref(&self, command: &clap::Command, _: Option<&clap::Arg>, value: &OsStr) -> Result<String, clap::Error> {
+    fn parse_ref(
+        &self,
+        command: &clap::Command,
+        flag: Option<&clap::Arg>,
+        value: &OsStr,
+    ) -> Result<String, clap::Error> {
         // A token from a file often ends with a line break, and may begin with a byte-order mark.
         let token = value.to_str().unwrap_or_default().trim_start_matches('\u{feff}').trim();
         let refused = |reason| {
-            let message = format!("--token or QUORATE_TOKEN is invalid: {reason}\n");
+            let name = flag.and_then(clap::Arg::get_long).unwrap_or("token");
+            let variable = name.to_uppercase().replace('-', "_");
+            let message = format!("--{name} or QUORATE_{variable} is invalid: {reason}\n");
             clap::Error::raw(clap::error::ErrorKind::ValueValidation, message).with_cmd(command)
         };
         tokens::check(token).map(|()| token.to_owned()).map_err(refused)
@@ -180,8 +213,9 @@ impl ClientArguments {
 
     fn unreachable(&self, reason: &str) -> ClientError {
         ClientError::Connection(format!(
-            "no node can be reached at {}: check that one is running, or set --endpoint HOST:PORT ({reason})",
-            self.endpoints_text().replace(',', ", ")
+            "no node can be reached at {}: check that one is running, or set {} HOST:PORT ({reason})",
+            self.endpoints_text().replace(',', ", "),
+            if self.is_target { "--to" } else { "--endpoint" }
         ))
     }
 
@@ -198,7 +232,8 @@ impl ClientArguments {
     /// Returns the TLS settings, or `None` for plain connections.
     pub(crate) fn tls(&self) -> Result<Option<TlsClient>, ClientError> {
         if self.tls_ca.is_none() && self.endpoint.iter().any(|list| list.needs_tls) {
-            return Err(ClientError::Connection("an https endpoint needs --tls-ca FILE; nothing was sent".into()));
+            let flag = if self.is_target { "--to-tls-ca" } else { "--tls-ca" };
+            return Err(ClientError::Connection(format!("an https endpoint needs {flag} FILE; nothing was sent")));
         }
         Ok(self.tls_ca.as_deref().map(TlsClient::of_authority).transpose()?)
     }

@@ -32,12 +32,14 @@ use tokio::time::timeout;
 
 use self::common::error::ApiError;
 use self::common::json_body::Form;
+use self::eventual::changes::SharedTail;
 use self::middleware::origin::Origins;
 pub use self::routes::Routes;
 pub use self::transport::server::Server;
 #[cfg(any(test, fuzzing))]
 pub(crate) use self::untrusted::{read_body, read_target};
 use crate::server::config::{Options, Settings};
+use crate::server::limits::FEED_READS_MAX;
 use crate::server::memory::Memory;
 use crate::server::observability::audit::AuditLog;
 use crate::server::observability::history::History;
@@ -70,6 +72,9 @@ pub struct App {
     profiling: Mutex<()>,
     /// The sorted listings that may run at a time. Each has a request in flight for every slice.
     sorted_listings: Semaphore,
+    /// The requests that may read the change feed at a time.
+    feed_reads: Semaphore,
+    feed_tail: SharedTail,
     memory: Arc<Memory>,
     strong_watchers: Arc<strong::Watchers>,
     /// True once the idempotency keys of strong keys are scoped by token.
@@ -124,6 +129,8 @@ impl App {
             scraping: Mutex::default(),
             profiling: Mutex::default(),
             sorted_listings: Semaphore::new(SORTED_LISTINGS_MAX),
+            feed_reads: Semaphore::new(FEED_READS_MAX),
+            feed_tail: SharedTail::default(),
             memory,
             stopping: shared::Sender::new(false),
             in_flight: AtomicUsize::new(0),

@@ -14,7 +14,7 @@ use schemars::JsonSchema;
 
 use super::cluster::{events, gossip, layout, limits, members, status, upgrade};
 use super::diagnostics::{health, merkle, metrics, metrics_history, profile, replicas};
-use super::eventual::{batch, kv, list, single_key};
+use super::eventual::{batch, changes, kv, list, single_key};
 use super::middleware::access::{self, Gate};
 use super::middleware::relay::NODE;
 use super::spec::route::{Access, Kind, Parameter, Route, TIMEOUT, deletes, posts, puts, reads};
@@ -165,6 +165,15 @@ pub(crate) const ROUTES: &[Route] = &[
     )
     .with(list::DELETE)
     .returns::<api::DeletePrefixResponse>(),
+    reads(
+        "/api/v1/changes",
+        Access::Read,
+        || get(changes::changes),
+        "Get the eventual keys that have changed since a cursor.",
+    )
+    .with(changes::PARAMETERS)
+    .limited(OWN_PREFIX)
+    .returns::<api::FeedResponse<api::FeedEntry<'_>>>(),
     reads(
         "/api/v1/replicas",
         Access::Read,

@@ -198,6 +198,7 @@ pub(crate) struct DiagnosisGauges {
     pub(crate) foreign_seeds: IntGauge,
     pub(crate) transfer_stalled: IntGauge,
     pub(crate) key_index: Gauge,
+    pub(crate) feed_log: IntGauge,
     pub(crate) region_pending: IntGaugeVec,
     pub(crate) region_lag: GaugeVec,
     pub(crate) audit_buffered: IntGauge,
@@ -540,6 +541,7 @@ impl DiagnosisGauges {
                 "key_index_ratio",
                 "Share of this node's store that is in the key index; 0 until the cluster version enables it.",
             ),
+            feed_log: names.gauge("feed_log_bytes", "Size of this node's log for the change feed."),
             region_pending: names.gauges(
                 "region_pending_keys",
                 "Keys with writes on this node that a region has yet to confirm; 0 for its own.",
@@ -570,7 +572,8 @@ impl StrongGauges {
             ),
             revision: names.gauge("strong_revision", "Latest revision of the strong keys on this node."),
             lag: names.gauge("strong_lag_entries", "Committed Raft log entries that this node has not applied yet."),
-            watches: names.gauge("strong_watches", "Open watches of strong keys on this node."),
+            watches: names
+                .gauge("strong_watches", "Open watches of strong keys, and requests that wait for the change feed."),
             voters_wanted: names.gauge(
                 "strong_voters_wanted",
                 "Raft voters that the layout calls for; 0 if the cluster version has no strong keys.",

@@ -432,15 +432,15 @@ mod tests {
             (ClusterVersion::LAYOUT_TERMS, "format 5"),
             (ClusterVersion::DEADLINES, "format 6"),
             (ClusterVersion::STRONG_BOUNDS, "format 10"),
-            (ClusterVersion::NEWEST, "format 18"),
-            (ClusterVersion::FIRST, "format 18"),
+            (ClusterVersion::NEWEST, "format 19"),
+            (ClusterVersion::FIRST, "format 19"),
         ] {
             directory.need(cluster_version).expect("written");
             assert!(format().contains(part), "{}", format());
         }
         drop(directory);
         open(root.path()).expect("this binary reads it").need(ClusterVersion::FIRST).expect("nothing to do");
-        assert!(format().contains("format 18"));
+        assert!(format().contains("format 19"));
     }
 
     #[test]

@@ -469,6 +469,11 @@ fn responses_match_their_openapi_schemas() {
         let put = node.request("PUT", "/api/v1/strong/data/k", &json, br#"{ "value": 1 }"#);
         (put.status == 200).then_some(())
     });
+    let enable = ["layout", "apply", "--feed-retention", "1h", "--yes"];
+    node.cli(&enable).expect("the feed is enabled");
+    let cursor = node.get("/api/v1/changes?since=now").json()["cursor"].take();
+    let since = format!("?since={}", cursor.as_str().expect("a cursor"));
+    node.write("changed", &json!(1));
     let document = node.get("/openapi.json").json();
     let schema = |path: &str, method: &str, status: &str| {
         document["paths"][path][method]["responses"][status]["content"]["application/json"]["schema"].clone()
@@ -485,7 +490,7 @@ fn responses_match_their_openapi_schemas() {
             continue;
         }
         let takes_key = path == "/kv/get" || path == "/api/v1/ring" || path.starts_with("/api/v1/replicas");
-        let query = if takes_key { "?key=k" } else { "" };
+        let query = if path == "/api/v1/changes" { &since } else { ["", "?key=k"][usize::from(takes_key)] };
         check(path, "get", "200", &node.get(&format!("{}{query}", path.replace("{key}", "k"))));
     }
     for (path, status, body) in [

@@ -162,6 +162,7 @@ fn load_balancers_pass_on_watches_long_headers_and_both_redis_ports() {
     }
     let cluster = Cluster::start_with(1, &[], open_ports);
     cluster.wait_voters();
+    crate::eventual::changes::retain(&cluster, "1h");
     for (program, name) in [("haproxy", "haproxy.cfg"), ("nginx", "nginx.conf")] {
         if !has_program(program) {
             continue;
@@ -171,6 +172,10 @@ fn load_balancers_pass_on_watches_long_headers_and_both_redis_ports() {
             http::send(port, "GET", "/ready", &[("Cookie", &"x".repeat(20_000))], b"")
                 .is_ok_and(|got| got.status == 200)
         });
+        // The cursor of the largest cluster is shorter than this padding, which a node trims.
+        let cursor = cluster.nodes[0].get("/api/v1/changes?since=now").json()["cursor"].take();
+        let path = format!("/api/v1/changes?wait_ms=1&since={}{}", cursor.as_str().expect("text"), "+".repeat(30_000));
+        assert_eq!(http::send(port, "GET", &path, &[], b"").expect("a response").status, 200);
         let mut watch = socket(port);
         watch.write_all(b"GET /api/v1/strong/watch?prefix=redis HTTP/1.1\r\nHost: localhost\r\n\r\n").expect("sent");
         let mut lines = BufReader::new(watch).lines().map(|line| line.expect("the stream is not buffered"));

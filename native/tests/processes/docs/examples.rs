@@ -4,6 +4,7 @@
 #[expect(dead_code, reason = "their `main` uses fixed ports")]
 #[path = "../../../client/examples"]
 mod documented {
+    pub(super) mod feed;
     pub(super) mod lock;
     pub(super) mod many;
     pub(super) mod siblings;
@@ -25,8 +26,10 @@ use crate::support::Cluster;
 async fn the_examples_of_the_client_work_repeatedly() -> Result<(), Box<dyn Error>> {
     let cluster = Cluster::start(3, &[]);
     let client = quorate_client::Client::connect(cluster.addresses()).await?;
+    crate::eventual::changes::retain(&cluster, "1h");
     for _ in 0..2 {
         documented::siblings::run(&client).await?;
+        documented::feed::run(&client).await?;
         documented::many::run(&client).await?;
         documented::transaction::run(&client).await?;
         documented::lock::run(&client).await?;
@@ -44,6 +47,10 @@ async fn examples(clean: impl AsyncFn(u64) -> Result<(), Box<dyn Error>>) -> Res
     let mut keys = client.keys("user:");
     while let Some(key) = keys.next().await {
         println!("{}", key?);
+    }
+    let mut feed = client.follow("user:", None);
+    while let Some(event) = feed.next().await {
+        println!("{:?}", event?);
     }
     let written = client.put_many([("apple", "red"), ("pear", "green")]).await;
     let found = client.get_many(["apple", "pear"]).await;

@@ -37,8 +37,9 @@ const CURSOR: &str = "the response ends with a cursor";
 
 /// Returns the rows of the table in `docs/limits.md`.
 pub(crate) fn rows() -> impl Iterator<Item = Vec<String>> {
-    let rows =
-        [memory_rows(), request_rows(), eventual_key_rows(), strong_key_rows(), cluster_rows()].into_iter().flatten();
+    let rows = [memory_rows(), request_rows(), eventual_key_rows(), feed_rows(), strong_key_rows(), cluster_rows()]
+        .into_iter()
+        .flatten();
     rows.map(|(what, limit, beyond)| vec![what.into(), limit, beyond.into()])
 }
 
@@ -48,7 +49,11 @@ fn memory_rows() -> Vec<Row> {
         ("Memory for clients (`--client-memory`)", size(server::CLIENT_MEMORY_DEFAULT), "see the shares, marked *"),
         ("Connections *", format!("{}; with TLS {}", plain.connections, tls.connections), "new ones wait"),
         ("Connections that wait to be accepted", server::BACKLOG.to_string(), "the kernel drops new ones"),
-        ("Watches of strong keys *", format!("{}; with TLS {}", plain.watches, tls.watches), OVERLOADED),
+        (
+            "Watches of strong keys, and waits for the change feed *",
+            format!("{}; with TLS {}", plain.watches, tls.watches),
+            OVERLOADED,
+        ),
         ("Requests in progress and unsent responses *", size(plain.request_bytes), WAITS),
         ("Strong values that are being read *", size(plain.strong_read_bytes), WAITS),
         ("Events that watchers have not received *", size(plain.event_bytes), "further events are delayed"),
@@ -114,6 +119,21 @@ fn eventual_key_rows() -> Vec<Row> {
         ),
         ("Data that one list reads", listed, CURSOR),
         ("Eventual keys that one request deletes by prefix", server::DELETED_KEYS_MAX.to_string(), CURSOR),
+    ]
+}
+
+fn feed_rows() -> Vec<Row> {
+    let trimmed = "the oldest entries are trimmed";
+    vec![
+        ("Retention of the change feed", format!("{} s", core::FEED_RETENTION_S_MAX), INVALID),
+        ("The same on a full disk", seconds(core::FEED_RETENTION_ON_FULL_DISK), trimmed),
+        ("Log of the change feed on a node", size(core::FEED_LOG_BYTES_MAX), trimmed),
+        ("`wait_ms`", seconds(server::FEED_WAIT_MAX), INVALID),
+        (
+            "Reads of the change feed in progress",
+            server::FEED_READS_MAX.to_string(),
+            "the request waits until its timeout, then `429 overloaded`",
+        ),
     ]
 }
 

@@ -53,6 +53,7 @@ pub(crate) async fn show(State(app): State<Arc<App>>) -> Result<Response, ApiErr
     details.layout = LayoutResponse { waits_for, remedy, ..layout };
     details.replication = Some(numbers(rings.replication()));
     details.home_region = Some(rings.layout().home_region().into());
+    details.feed_retention_s = Some(rings.layout().feed_retention().as_secs());
     // The released type of an owner cannot gain a field.
     let mut document = json!(details);
     document["owners"] = json!(owners);
@@ -129,6 +130,9 @@ pub(crate) async fn plan(State(app): State<Arc<App>>, request: Request) -> Resul
     details.plan = plan_response(&app, layout.version(), &plan, replicas, &layout_snapshot.blockers_of(layout));
     details.warnings = plan_warnings::warnings(smallest(&before), smallest(&after));
     details.warnings.extend(plan_warnings::of_regions(&before.1, layout, after.0));
+    let retention = [&before.1, layout].map(|layout| layout.feed_retention().as_secs());
+    details.feed_retention_s = Some(retention[1]).filter(|after| *after != retention[0]);
+    details.warnings.extend(plan_warnings::of_feed(retention, before.0 != after.0));
     if before.0 != after.0 {
         details.replication = Some(numbers(after.0));
         details.plan.note += "; owners also compare the ranges that they keep, and copy what they lack";

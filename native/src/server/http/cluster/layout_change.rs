@@ -2,11 +2,13 @@
 
 use std::collections::BTreeSet;
 use std::num::NonZeroU16;
+use std::time::Duration;
 
 use quorate_client::api::{LayoutChanges, ReplicationChange};
 use quorate_core::config::{Replication, Strategy};
 use quorate_core::id::{NodeId, Region, Zone};
 use quorate_core::layout::{Change, ChangeError, ChangeSet, ExclusionReason, PlanError, RegionChange};
+use quorate_core::limits::FEED_RETENTION_S_MAX;
 use quorate_core::membership::State as MemberState;
 use quorate_core::node::Node;
 
@@ -21,7 +23,7 @@ const WEIGHT_MAX: u16 = 100;
 pub(crate) type ChangesBody = LayoutChanges<NodeId, Zone, Strategy>;
 
 impl Form<'_> for ChangesBody {
-    const FORMAT: &'static str = r#"{"remove": [NODE, ..], "replace": {OLD: NEW}, "weight": {NODE: NUMBER}, "zone": {NODE: ZONE}, "strategy": {PREFIX: "siblings" or "lww"}, "replication": {"n": N, "r": R, "w": W}, "add_region": REGION, "remove_region": REGION, "home_region": REGION, "rename_region": {OLD: NEW}, "base": VERSION}, where each field is optional"#;
+    const FORMAT: &'static str = r#"{"remove": [NODE, ..], "replace": {OLD: NEW}, "weight": {NODE: NUMBER}, "zone": {NODE: ZONE}, "strategy": {PREFIX: "siblings" or "lww"}, "replication": {"n": N, "r": R, "w": W}, "add_region": REGION, "remove_region": REGION, "home_region": REGION, "rename_region": {OLD: NEW}, "feed_retention_s": SECONDS, "base": VERSION}, where each field is optional"#;
 }
 
 /// Converts the body to the core's changes.
@@ -40,11 +42,11 @@ pub(crate) fn changes(body: &ChangesBody, node: &Node<Store>) -> Result<ChangeSe
     }
     let replication = body.replication.filter(|change| *change != ReplicationChange::default());
     let regions = region_changes(body)?;
-    if changes.is_empty() && replication.is_none() && regions.is_empty() {
+    if changes.is_empty() && replication.is_none() && regions.is_empty() && body.feed_retention_s.is_none() {
         return Err(ApiError::invalid(
             "the body contains no change: set at least one of \"remove\": [NODE], \"replace\": {OLD: NEW}, \
              \"weight\": {NODE: 2}, \"zone\": {NODE: ZONE}, \"strategy\": {PREFIX: \"lww\"}, \
-             \"replication\": {\"n\": 5, \"r\": 3, \"w\": 3}, \"add_region\": REGION",
+             \"replication\": {\"n\": 5, \"r\": 3, \"w\": 3}, \"add_region\": REGION, \"feed_retention_s\": 86400",
         ));
     }
     let current = node.rings().id.version;
@@ -55,6 +57,7 @@ pub(crate) fn changes(body: &ChangesBody, node: &Node<Store>) -> Result<ChangeSe
     let mut set = ChangeSet::from(changes);
     set.replication = replication.map(|change| changed_replication(node.rings().replication(), change)).transpose()?;
     set.regions = regions;
+    set.feed_retention = body.feed_retention_s.map(checked_retention).transpose()?;
     check_regions(node, &set)?;
     Ok(set)
 }
@@ -125,6 +128,14 @@ pub(crate) fn replacement(node: &Node<Store>, old: &NodeId, new: &NodeId) -> Res
     let change = Change::Replace { old: old.clone(), new: new.clone(), store: known.member.actor };
     check_regions(node, &vec![change.clone()].into())?;
     Ok(change)
+}
+
+fn checked_retention(seconds: u64) -> Result<Duration, ApiError> {
+    if seconds > FEED_RETENTION_S_MAX {
+        let range = format!("0 to {FEED_RETENTION_S_MAX} seconds (a year)");
+        return Err(ApiError::invalid(format!("the retention of the feed must be {range}, not {seconds}")));
+    }
+    Ok(Duration::from_secs(seconds))
 }
 
 fn checked_weight(node: &NodeId, weight: u16) -> Result<NonZeroU16, ApiError> {

@@ -75,6 +75,18 @@ pub(super) fn of_regions(before: &Layout, after: &Layout, Replication { n, .. }:
     small.chain(first).chain(two).collect()
 }
 
+/// Describes what consumers of the change feed lose, given its retention before and after.
+pub(super) fn of_feed([before, after]: [u64; 2], changes_replication: bool) -> Option<String> {
+    let effect = match after {
+        _ if before == 0 => return None,
+        0 => "it is disabled, so its consumers fail, and must start over if it is enabled again",
+        _ if changes_replication => "its cursors become invalid, so its consumers start over",
+        _ if after < before => "consumers that are further behind than the new retention start over",
+        _ => return None,
+    };
+    Some(format!("Change feed: {effect}."))
+}
+
 /// Describes each owner of the planned layout that reports a full disk.
 pub(super) async fn full_disks(app: &App, planned: Layout, token: Option<&str>) -> Result<Vec<String>, ApiError> {
     let live_owners = move |node: &Node<Store>| -> Vec<Member> {

@@ -51,6 +51,7 @@ pub(crate) async fn status_of(app: &App) -> Result<WithWarnings<StatusDetails>, 
     details.key_index_percent = diagnosis::indexed_ppm(&app.runtime).await?.map(|ppm| percent(ppm / 1_000 * 1_000));
     details.region = Some(app.runtime.node(regions::own).await?.into());
     details.regions = regions::statuses(&app.runtime).await?;
+    details.feed = Some(app.feed_status().await?);
     Ok(WithWarnings::new(details, diagnosis::warnings(&app.runtime, given).await?))
 }
 

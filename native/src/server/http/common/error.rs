@@ -8,6 +8,7 @@ use hyper::header::{CONNECTION, HeaderValue, UPGRADE, WWW_AUTHENTICATE};
 use quorate_client::api::{ErrorBody, ErrorResponse, Sibling, StrongEntry};
 use quorate_core::broadcast::RefusedError;
 use quorate_core::error::RequestError;
+use quorate_core::feed::FeedError;
 use quorate_core::id::{Key, NameError};
 use quorate_core::layout::{ChangeError, PlanError, RegionError};
 use quorate_core::limits;
@@ -361,6 +362,17 @@ impl From<ListError> for ApiError {
                 limits::SORTED_LISTINGS_MAX
             )),
             _ => api,
+        }
+    }
+}
+
+impl From<FeedError> for ApiError {
+    fn from(error: FeedError) -> Self {
+        match error {
+            FeedError::Unavailable(error) => error.into(),
+            FeedError::Disabled => Self::conflict(error.to_string()),
+            _ if error.is_compacted() => Self::new(Failure::Compacted, error.to_string()),
+            _ => Self::invalid(error.to_string()),
         }
     }
 }

@@ -45,11 +45,14 @@ pub(crate) enum Flagged<T> {
 }
 
 impl<T> Flagged<T> {
-    /// Sets `hidden` if the Redis port shows none of the values, because a newer sibling has expired or was deleted.
     pub(crate) fn new(values: T, key: &Key, set: &SiblingSet) -> Self {
-        let hidden = is_redis_key(key.as_str()) && set.value_count() > 0 && set.newest_value().is_none();
-        if hidden { Self::Hidden { values, hidden } } else { Self::Shown(values) }
+        if is_hidden(key, set) { Self::Hidden { values, hidden: true } } else { Self::Shown(values) }
     }
+}
+
+/// Returns true if the Redis port shows none of a key's values, because a newer sibling has expired or was deleted.
+pub(crate) fn is_hidden(key: &Key, set: &SiblingSet) -> bool {
+    is_redis_key(key.as_str()) && set.value_count() > 0 && set.newest_value().is_none()
 }
 
 /// Formats a version's value with its expiry.

@@ -88,7 +88,7 @@ fn dot_range(range: causality::DotRange) -> DotRange {
 }
 
 impl App {
-    async fn routing(&self) -> Result<Arc<RoutingSnapshot>, ApiError> {
+    pub(crate) async fn routing(&self) -> Result<Arc<RoutingSnapshot>, ApiError> {
         let snapshots = self.runtime.shards(|shard| shard.routing().cloned()).await?;
         let routing = snapshots.into_iter().flatten().find(|routing| !routing.rings.layout().is_empty());
         routing.ok_or_else(|| ApiError::not_ready("it has not joined a cluster"))

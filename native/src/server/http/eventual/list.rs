@@ -38,7 +38,7 @@ const DELETED_AT_ONCE: usize = 16;
 const ENTRY_BYTES: usize = 128;
 
 const AFTER: Parameter = Parameter("after", Kind::Text, "the cursor from the previous response, to resume after");
-const TIMEOUT: Parameter = Parameter("timeout_ms", Kind::Whole, "time to wait for owners, in milliseconds");
+pub(super) const TIMEOUT: Parameter = Parameter("timeout_ms", Kind::Whole, "time to wait for owners, in milliseconds");
 
 /// The parameters of a list.
 pub(crate) const LIST: &[Parameter] = &[
@@ -107,17 +107,20 @@ pub(crate) async fn delete(State(app): State<Arc<App>>, request: Request) -> Res
     }
 }
 
-fn listed_bytes(found: &ListedKey) -> usize {
+pub(super) fn listed_bytes(found: &ListedKey) -> usize {
     let values = usize::try_from(found.set.value_bytes()).expect("they are in memory");
     ENTRY_BYTES + found.key.as_str().len() + found.context.len() + values
 }
 
 fn list_item(found: &ListedKey, with_values: bool) -> Flagged<ListItem<'_>> {
-    let key = found.key.as_str();
     if !with_values {
-        return Flagged::Shown(ListItem::Key(key));
+        return Flagged::Shown(ListItem::Key(found.key.as_str()));
     }
-    let mut versions = found.set.values();
+    Flagged::new(ListItem::WithValues(key_values(found)), &found.key, &found.set)
+}
+
+pub(super) fn key_values(found: &ListedKey) -> KeyValues<'_> {
+    let (key, mut versions) = (found.key.as_str(), found.set.values());
     if quorate_core::change::is_redis_key(key)
         && let Some(newest) = found.set.newest_value()
     {
@@ -126,9 +129,7 @@ fn list_item(found: &ListedKey, with_values: bool) -> Flagged<ListItem<'_>> {
         versions.insert(0, newest);
     }
     let values = versions.into_iter().map(|(_, version)| response::version_value(version)).collect();
-    let item =
-        ListItem::WithValues(KeyValues { key: key.into(), context: &found.context, values, lost: found.is_lost });
-    Flagged::new(item, &found.key, &found.set)
+    KeyValues { key: key.into(), context: &found.context, values, lost: found.is_lost }
 }
 
 fn summary(found: &ListedKey) -> KeySummary {

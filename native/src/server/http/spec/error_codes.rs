@@ -51,8 +51,11 @@ const SUPERSEDED: Described = (
     StatusCode::CONFLICT,
     "the transaction was not applied, because a later one of the same session already was",
 );
-const COMPACTED: Described =
-    ("compacted", StatusCode::GONE, "the revision has been compacted: read the current state of the strong keys");
+const COMPACTED: Described = (
+    "compacted",
+    StatusCode::GONE,
+    "the changes after this revision or cursor are no longer kept: list the keys, and start over",
+);
 const PRECONDITION_FAILED: Described = (
     "precondition_failed",
     StatusCode::PRECONDITION_FAILED,

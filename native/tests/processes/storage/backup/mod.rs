@@ -3,6 +3,7 @@
 mod crdts;
 mod files;
 mod gaps;
+mod mirror;
 mod revisions;
 mod slow_link;
 mod values;

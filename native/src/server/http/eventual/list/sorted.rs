@@ -49,6 +49,19 @@ fn range(query: &Query) -> Result<KeyRange, ApiError> {
 }
 
 impl App {
+    /// Waits for the memory of one page, and takes that of more if it is free. Returns the number of pages.
+    pub(crate) async fn reserve_pages(
+        &self,
+        account: &Account,
+        detail: Detail,
+        limit: usize,
+    ) -> Result<usize, ApiError> {
+        let page_bytes = self.page_bytes(detail);
+        account.spend(page_bytes).await?;
+        let most = if detail == Detail::Values { limit.min(PAGES_BYTES_MAX / page_bytes) } else { 0 };
+        Ok(1 + (1..most).take_while(|_| account.try_add(page_bytes)).count())
+    }
+
     /// Reads as many keys as fit in one response. Returns them, and the cursor unless the range is exhausted.
     pub(super) async fn walk_sorted(
         &self,
@@ -61,10 +74,8 @@ impl App {
         let failed = |error: ListError| ApiError::from(error).with_cursor(query.get("after").map(Into::into));
         let wait = request.timeout.unwrap_or(self.settings.core.request_timeout);
         let _turn = timeout(wait, self.sorted_listings.acquire()).await.map_err(|_| failed(ListError::Overloaded))?;
-        let (account, page_bytes) = (Account::current(), self.page_bytes(detail));
-        account.spend(page_bytes).await?;
-        let most = if detail == Detail::Values { limit.min(PAGES_BYTES_MAX / page_bytes) } else { 0 };
-        let pages = 1 + (1..most).take_while(|_| account.try_add(page_bytes)).count();
+        let account = Account::current();
+        let pages = self.reserve_pages(&account, detail, limit).await?;
         let mut walk = SortedWalk::new(&request, &range, limit, self.runtime.now()).with_value_pages_max(pages);
         loop {
             let requests = walk.next(self.runtime.now());

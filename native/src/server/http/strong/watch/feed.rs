@@ -54,7 +54,7 @@ impl Watchers {
         self.limit - self.slots.available_permits()
     }
 
-    pub(super) fn slot(&self) -> Result<OwnedSemaphorePermit, ApiError> {
+    pub(crate) fn slot(&self) -> Result<OwnedSemaphorePermit, ApiError> {
         self.slots.clone().try_acquire_owned().map_err(|_| ApiError::too_many(self.limit, "open watches"))
     }
 

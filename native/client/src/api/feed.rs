@@ -1,0 +1,55 @@
+//! The change feed of eventual keys.
+
+use std::borrow::Cow;
+
+use serde::{Deserialize, Serialize};
+
+use super::eventual::StoredValue;
+
+/// A page of the change feed.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[non_exhaustive]
+pub struct FeedResponse<E> {
+    /// The current state of each key that has changed.
+    pub changes: Vec<E>,
+    /// The cursor to pass as `since` once these changes are processed.
+    pub cursor: String,
+    /// False if all reachable logs were read to their end.
+    pub more: bool,
+}
+
+/// The current state of a key that has changed.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[non_exhaustive]
+pub struct FeedEntry<'a> {
+    /// The key.
+    #[serde(borrow)]
+    pub key: Cow<'a, str>,
+    /// True if the key is absent: it was deleted, or has expired.
+    #[serde(default)]
+    pub deleted: bool,
+    /// The causal context: a write with it replaces exactly these values.
+    pub context: &'a str,
+    /// The values, newest first.
+    #[serde(borrow)]
+    pub values: Vec<StoredValue<'a>>,
+    /// True if no owner has a readable replica; otherwise absent.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub lost: bool,
+    /// True if the Redis port shows none of the values; otherwise absent.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub hidden: bool,
+}
+
+/// The change feed, as one node sees it.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[non_exhaustive]
+pub struct FeedStatus {
+    /// The time for which changes are kept, in seconds; 0 if the feed is disabled.
+    pub retention_s: u64,
+    /// The size of this node's change log in bytes.
+    pub log_bytes: u64,
+}
