@@ -95,6 +95,29 @@ afterEach(async () => {
 
 after(() => Promise.all([browser?.close(), cluster?.stop()]));
 
+test("the list follows the change feed", async () => {
+  const names = () => page.locator(".key-rows .key-name").allTextContents();
+  const lists = (expected) => until(`it lists ${expected}`, async () => String(await names()) === String(expected));
+  await store("eventual", "live:b", "1");
+  await page.locator("#key-prefix").fill("live:");
+  await lists(["live:b"]);
+  await page.getByLabel("Follow changes").check();
+  await shows("--feed-retention", ".key-scan .callout");
+  await until("the feed is enabled", async () => {
+    const { version } = await ask(api, "/api/v1/layout");
+    return (await post("/api/v1/layout/apply", { base: version, feed_retention_s: 3600 })).version;
+  });
+  await page.locator(".key-scan .callout").waitFor({ state: "detached" });
+  await Promise.all(["live:a", "live:c", "lively"].map((key) => store("eventual", key, "2")));
+  await lists(["live:a", "live:b", "live:c"]);
+  await execute("eventual", { delete: "live:b" });
+  await lists(["live:a", "live:c"]);
+  await page.getByLabel("Follow changes").uncheck();
+  await shows(/retention 60 min, log \d/, ".key-follow");
+  await assertAccessible();
+  await visit("#/keys/eventual");
+});
+
 for (const keyspace of KEYSPACES) {
   describe(`${keyspace} keys`, () => {
     test("an edit keeps the other bytes, the content type and the expiry time", async () => {

@@ -38,7 +38,7 @@ pub fn KeysPage(Props { session, route }: &Props) -> Html {
     let on_unsaved = use_callback((), move |(), ()| rerender.force_update());
     let (is_naming, creation) = (use_state(|| false), use_state_eq(|| None::<(Name, u32)>));
     let (range, is_eventual) = (use_state_eq(Range::default), route.keyspace == Keyspace::Eventual);
-    let rights = &session.rights;
+    let (rights, follows) = (&session.rights, use_state_eq(|| false));
     // A prefix-limited token cannot list all keys.
     let prefix = rights.prefixes.first().filter(|_| route.prefix.is_empty()).unwrap_or(&route.prefix);
     let listed = KeysRoute { prefix: prefix.clone(), ..route.clone() };
@@ -79,7 +79,7 @@ pub fn KeysPage(Props { session, route }: &Props) -> Html {
                     if rights.allows(prefix) {
                         <List key={format!("{}/{prefix}/{:?}", route.keyspace.name(), *range)} session={session.clone()}
                             range={if is_eventual { (*range).clone() } else { Range::default() }}
-                            route={listed.clone()} latest={(*latest).clone()} />
+                            route={listed.clone()} latest={(*latest).clone()} {follows} />
                     } else {
                         <p class="key-note">{"Your token cannot list this prefix."}</p>
                     }

@@ -5,8 +5,10 @@
 use std::rc::Rc;
 
 use gloo::timers::callback::Interval;
+use quorate_core::listing::parse_key_cursor;
 use yew::prelude::*;
 
+use super::follow::{Follow, Update};
 use super::listing::{self, Batch, Listing, PAGE_KEYS};
 use super::range::Range;
 use super::rows;
@@ -36,6 +38,8 @@ pub(crate) struct Props {
     pub(crate) range: Range,
     /// The latest read of an open key, which is newer than its row.
     pub(crate) latest: Option<(Name, Rc<Snapshot>)>,
+    /// True while eventual keys follow the change feed.
+    pub(crate) follows: UseStateHandle<bool>,
 }
 
 /// A message to the list.
@@ -52,6 +56,8 @@ pub(crate) enum Msg {
     SkipUnavailable,
     /// A response arrived.
     Listed(Result<Batch, Error>),
+    /// The change feed has responded.
+    Followed(Update),
     /// Time has passed.
     Tick,
 }
@@ -84,7 +90,7 @@ impl Component for List {
     }
 
     fn changed(&mut self, context: &Context<Self>, old: &Props) -> bool {
-        let Props { session, route, range, latest } = context.props();
+        let Props { session, route, latest, .. } = context.props();
         if session.rights != old.session.rights {
             self.load_page(context);
         } else if *session != old.session && (self.scan.is_some() || self.error.is_some()) {
@@ -93,16 +99,14 @@ impl Component for List {
         if let Some((name, snapshot)) = latest.as_ref().filter(|_| *latest != old.latest)
             && name.keyspace == route.keyspace
         {
-            let is_only_page = self.listing.is_finished && self.page_starts.is_empty();
-            let is_listed = name.key.starts_with(&route.prefix) && range.contains(&name.key);
-            self.listing.update(&name.key, snapshot, is_only_page && is_listed);
+            self.update_row(context.props(), &name.key, snapshot);
         }
         true
     }
 
     fn update(&mut self, context: &Context<Self>, msg: Msg) -> bool {
         match msg {
-            Msg::Refresh => self.load_page(context),
+            Msg::Refresh | Msg::Followed(Update::Restart) => self.load_page(context),
             Msg::Next => {
                 self.page_starts.extend(self.listing.cursor.clone());
                 self.load_page(context);
@@ -117,6 +121,13 @@ impl Component for List {
                 self.resume(context);
             }
             Msg::Listed(result) => self.on_response(context, result),
+            Msg::Followed(Update::Keys(keys)) => {
+                keys.iter().for_each(|(key, snapshot)| self.update_row(context.props(), key, snapshot));
+                self.listed_at_ms = now_ms();
+                if !keys.is_empty() && !self.is_ring_order && !self.listing.is_finished && !self.listing.is_full() {
+                    self.resume(context);
+                }
+            }
             Msg::Tick => {
                 let mut summaries = self.listing.rows.iter().filter_map(|row| row.summary.as_ref());
                 return !is_hidden() && summaries.any(|summary| summary.ttl_s.is_some());
@@ -126,7 +137,7 @@ impl Component for List {
     }
 
     fn view(&self, context: &Context<Self>) -> Html {
-        let (route, link) = (&context.props().route, context.link());
+        let (Props { session, route, follows, .. }, link) = (context.props(), context.link());
         let button = |label: &'static str, msg: fn() -> Msg, is_enabled: bool| {
             html! {
                 <button class="button quiet" disabled={!is_enabled} onclick={link.callback(move |_| msg())}>
@@ -165,12 +176,33 @@ impl Component for List {
                     {button("Refresh", || Msg::Refresh, true)}
                     <span class="muted">{format!("as of {}", time_text(self.listed_at_ms))}</span>
                 </div>
+                if route.keyspace == Keyspace::Eventual {
+                    <Follow session={session.clone()} prefix={route.prefix.clone()} is_on={follows.clone()}
+                        is_paused={!is_idle} on_update={link.callback(Msg::Followed)} />
+                }
             </div>
         </>}
     }
 }
 
 impl List {
+    /// Replaces or removes the row of a key, or adds one if the key belongs on this page.
+    fn update_row(&mut self, Props { route, range, .. }: &Props, key: &str, snapshot: &Snapshot) {
+        let is_after = |cursor: &String| parse_key_cursor(cursor).map(|last| key > last.as_str());
+        let has_begun = self.page_starts.last().is_none_or(|start| is_after(start) == Some(true));
+        let has_not_ended = self.listing.is_finished || self.listing.cursor.as_ref().and_then(is_after) == Some(false);
+        let is_listed = key.starts_with(&route.prefix) && range.contains(key);
+        let is_sorted = route.keyspace == Keyspace::Eventual && !self.is_ring_order;
+        self.listing.update(
+            key,
+            snapshot,
+            is_listed && has_begun && has_not_ended && (is_sorted || !self.listing.is_full()),
+        );
+        if is_sorted {
+            self.listing.truncate();
+        }
+    }
+
     fn load_page(&mut self, context: &Context<Self>) {
         self.listing = Listing { cursor: self.page_starts.last().cloned(), ..Listing::default() };
         self.has_skipped &= !self.page_starts.is_empty();

@@ -3,7 +3,8 @@
 use quorate_client::api::{
     BATCH, BatchResponse, KeySummary, ListResponse, ReadResponse, StrongEntry, StrongListResponse, encoded,
 };
-use quorate_core::listing::parse_cursor;
+use quorate_core::id::Key;
+use quorate_core::listing::{key_cursor_text, parse_cursor};
 use serde_json::json;
 
 use super::range::Range;
@@ -60,6 +61,15 @@ impl Listing {
     /// Returns true if the page has no space left.
     pub(crate) const fn is_full(&self) -> bool {
         self.rows.len() >= PAGE_KEYS
+    }
+
+    /// Moves the rows that exceed a sorted page to the next one.
+    pub(crate) fn truncate(&mut self) {
+        let last = self.rows.get(PAGE_KEYS - 1).and_then(|row| Key::new(&row.key).ok());
+        if let Some(last) = last.filter(|_| self.rows.len() > PAGE_KEYS) {
+            self.rows.truncate(PAGE_KEYS);
+            (self.cursor, self.is_finished) = (Some(key_cursor_text(&last)), false);
+        }
     }
 
     /// Returns the percentage of the ring before the cursor of a scan of eventual keys.

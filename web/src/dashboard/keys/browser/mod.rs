@@ -1,5 +1,6 @@
 //! The prefix field and the paged list of keys.
 
+mod follow;
 pub(super) mod list;
 pub(super) mod listing;
 pub(super) mod range;

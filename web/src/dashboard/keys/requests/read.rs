@@ -1,6 +1,6 @@
 //! Reads one key. The key is sent in the query, because a browser removes the keys `.` and `..` from a path.
 
-use quorate_client::api::{ReadResponse, StoredValue, StrongEntry, StrongListResponse, encoded};
+use quorate_client::api::{FeedEntry, ReadResponse, StoredValue, StrongEntry, StrongListResponse, encoded};
 
 use crate::dashboard::http::{Error, Request};
 use crate::dashboard::keys::model::clock::now_ms;
@@ -66,6 +66,13 @@ async fn eventual(session: &Session, key: &str, is_strict: bool) -> Result<Snaps
     let values = found.into_values();
     let versions = values.iter().zip(times).map(|(stored, time)| version(stored, Some(time)));
     Ok(snapshot(versions.collect::<Result<_, _>>()?, context))
+}
+
+/// Converts an entry of the change feed.
+pub(crate) fn of_entry(entry: &FeedEntry<'_>) -> Result<Snapshot, Error> {
+    let versions = entry.values.iter().map(|stored| version(stored, None)).collect::<Result<_, _>>()?;
+    let precondition = Precondition::Context(entry.context.into());
+    Ok(Snapshot { versions, precondition, is_sloppy: false, read_at_ms: now_ms() })
 }
 
 /// Reads a strong key, now or as of a revision.
