@@ -82,7 +82,7 @@ pub enum Message {
 
 /// A message between control planes.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[expect(clippy::large_enum_variant, reason = "its variants are released, and a message boxes it")]
+#[expect(clippy::large_enum_variant, reason = "its variants are released")]
 pub enum NodeMessage {
     /// A request to join the cluster.
     Join(Box<JoinRequest>),

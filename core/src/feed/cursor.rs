@@ -78,16 +78,19 @@ impl Cursor {
         })
     }
 
-    /// Returns this cursor under a node's layout.
+    /// Returns the error for a node that has not learnt the cursor's layout.
+    pub(super) fn ahead_of(&self, routing: &RoutingSnapshot) -> Option<ListError> {
+        let (id, version) = (routing.rings.id, self.layout.1);
+        let reason = || format!("it has not learnt layout version {version}, under which the cursor was issued");
+        (self.cluster == fingerprint(&routing.cluster) && self.layout > (id.epoch, id.version))
+            .then(|| ListError::NotReady { reason: reason() })
+    }
+
+    /// Returns this cursor under a node's layout, which must not be older.
     pub(super) fn resume(&self, routing: &RoutingSnapshot) -> Result<Self, FeedError> {
         let rings = &routing.rings;
         if self.cluster != fingerprint(&routing.cluster) {
             return Err(FeedError::OtherCluster);
-        }
-        if self.layout > (rings.id.epoch, rings.id.version) {
-            let reason =
-                format!("it has not learnt layout version {}, under which the cursor was issued", self.layout.1);
-            return Err(ListError::NotReady { reason }.into());
         }
         let fresh = Self::new(routing)?;
         if self.region != fresh.region {
@@ -113,6 +116,10 @@ impl Cursor {
     /// Returns true if the layout has counted the store that last responded for a node, so that it is not counted twice.
     pub(super) fn has_retired(&self, routing: &RoutingSnapshot, node: &NodeId) -> bool {
         self.retired_since(routing) > 0 && self.entry(node).store != store_of(routing, node)
+    }
+
+    pub(super) fn has_gaps(&self, routing: &RoutingSnapshot) -> bool {
+        self.retired_since(routing) > 0 || self.stores.values().any(|entry| entry.is_gap)
     }
 
     pub(super) fn check_gaps(&self, routing: &RoutingSnapshot) -> Result<(), FeedError> {

@@ -18,10 +18,10 @@ pub enum FeedError {
     /// Another region has issued the cursor.
     #[error("the cursor belongs to another region: send it to a node there, or start over with since=now")]
     OtherRegion,
-    /// A layout change has invalidated all cursors.
+    /// A layout change, or a restore of all nodes, has invalidated all cursors.
     #[error(
-        "changes may be missing, because the feed was enabled again, the replication was changed or a layout was \
-         forced. {START_OVER}"
+        "changes may be missing, because the feed was enabled again, the replication was changed, a layout was \
+         forced or the cluster was restored. {START_OVER}"
     )]
     Invalidated,
     /// Too many stores have dropped rows that the cursor had not passed.

@@ -15,6 +15,8 @@ use crate::node::RoutingSnapshot;
 
 /// The time to wait for a store, unless the others are too few for a quorum.
 const PATIENCE: Duration = Duration::from_millis(300);
+/// The same if missing a store brings a cursor closer to [`FeedError::Gaps`](super::FeedError::Gaps).
+const LONG_PATIENCE: Duration = Duration::from_millis(1_500);
 
 /// What the shards of one store have returned.
 #[derive(Clone, Debug)]
@@ -45,6 +47,7 @@ impl StoreLog {
 pub(super) struct Logs {
     stores: BTreeMap<NodeId, StoreLog>,
     rows_max: u32,
+    patience: Duration,
     is_patient: bool,
 }
 
@@ -67,6 +70,7 @@ impl Logs {
         Self {
             stores: owners.iter().map(|owner| (owner.node.clone(), log(&owner.node))).collect(),
             rows_max,
+            patience: if cursor.is_none_or(|cursor| cursor.has_gaps(routing)) { LONG_PATIENCE } else { PATIENCE },
             is_patient: false,
         }
     }
@@ -77,7 +81,7 @@ impl Logs {
         routing: &RoutingSnapshot,
         timeout: Duration,
     ) -> Result<Vec<SortedRequest>, ListError> {
-        let requests = self.requests(if self.is_patient { timeout } else { PATIENCE.min(timeout) });
+        let requests = self.requests(if self.is_patient { timeout } else { self.patience.min(timeout) });
         let Some(error) = requests.is_empty().then(|| self.missed_quorum(routing)).flatten() else {
             return Ok(requests);
         };

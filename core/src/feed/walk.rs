@@ -48,6 +48,8 @@ pub struct FeedWalk {
     reads: Option<Reads>,
     /// The first error of a read.
     error: Option<ListError>,
+    /// Set if the cursor has a newer layout than this node. The walk then only finds out why.
+    behind: Option<ListError>,
     changes: Changes,
     until: Time,
     is_finished: bool,
@@ -65,7 +67,10 @@ impl FeedWalk {
         timeout: Duration,
         now: Time,
     ) -> Result<Self, FeedError> {
-        let cursor = since.map_or_else(|| Cursor::new(&routing), |since| since.resume(&routing))?;
+        let behind = since.and_then(|since| since.ahead_of(&routing));
+        let since = since.filter(|_| behind.is_none());
+        let cursor = since.map_or_else(|| Cursor::new(&routing), |since| since.resume(&routing));
+        let cursor = cursor.map_err(|error| behind.clone().map_or(error, Into::into))?;
         let logs = Logs::new(&routing, since.and(Some(&cursor)), if prefix.is_empty() { keys_max } else { usize::MAX });
         let (found, passed, reached) = Default::default();
         Ok(Self {
@@ -82,6 +87,7 @@ impl FeedWalk {
             logs,
             reads: None,
             error: None,
+            behind,
             changes: Changes { found, cursor, has_more: false, passed, reached, has_skipped: false },
             until: now + limits::LIST_TIME_MAX,
             is_finished: false,
@@ -162,6 +168,10 @@ impl FeedWalk {
 
     /// Counts the gaps that the logs have shown. Then starts to read their keys or, without any, passes their rows.
     fn end_round(&mut self, now: Time) -> Result<(), FeedError> {
+        if let Some(behind) = &self.behind {
+            // Owners respond only under the same layout. If none knows the newer one, all were restored from copies.
+            return Err(if self.logs.has_reached_all() { FeedError::Invalidated } else { behind.clone().into() });
+        }
         let (routing, Changes { cursor, passed, has_skipped, .. }) = (&self.routing, &mut self.changes);
         for (node, log) in self.logs.reached() {
             let is_gap = log.is_trimmed || log.is_lost && !cursor.has_retired(routing, node);

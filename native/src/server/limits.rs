@@ -9,8 +9,8 @@ const MIB: usize = 1_024 * KIB;
 
 /// Longest time for which a request to the change feed waits.
 pub const FEED_WAIT_MAX: Duration = Duration::from_secs(60);
-/// Most requests that read the change feed at a time; further ones queue. They take half of the sorted listings at most.
-pub const FEED_READS_MAX: usize = 4;
+/// Most requests that read the change feed at a time; further ones queue.
+pub const FEED_READS_MAX: usize = 16;
 /// Default of `--client-memory`, in bytes.
 pub const CLIENT_MEMORY_DEFAULT: usize = 640 * MIB;
 /// Smallest allowed `--client-memory`, in bytes.

@@ -13,7 +13,7 @@ use tokio::task::JoinSet;
 use super::file::{FileError, Reader, Saved};
 use super::gap::Gap;
 use super::value::SavedValue;
-use super::write::{self, Outcome};
+use super::write::{self, Outcome, Policy};
 use crate::cli::remote::progress::Progress;
 use crate::cli::remote::window::Window;
 
@@ -96,7 +96,7 @@ pub(super) async fn restore(
         restore.bytes_in_flight += bytes;
         in_flight.spawn(async move {
             let begun = Instant::now();
-            let result = write::restore(&cluster, saved, replaces).await;
+            let result = write::restore(&cluster, saved, if replaces { Policy::Replace } else { Policy::Keep }).await;
             Finished { key, is_strong, bytes, latency: begun.elapsed(), result }
         });
     }

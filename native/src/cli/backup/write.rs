@@ -34,6 +34,15 @@ pub(super) enum Outcome {
     Expired,
 }
 
+/// What happens to a key that exists and differs.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Policy {
+    Keep,
+    Replace,
+    /// It is replaced, also if it expires only slightly too early, by writes that are safe to repeat.
+    Mirror,
+}
+
 /// A value and its expiry time.
 struct Version {
     value: Value,
@@ -53,8 +62,9 @@ impl Version {
         Ok(Self { deadline_ms: saved.deadline_ms, value: saved.into_value()?, is_malformed: false })
     }
 
-    fn matches(&self, other: &Self) -> bool {
+    fn matches(&self, other: &Self, policy: Policy) -> bool {
         let expires_alike = match (self.deadline_ms, other.deadline_ms) {
+            (Some(wanted), Some(found)) if policy == Policy::Mirror && found < wanted => false,
             (Some(one), Some(other)) => one.abs_diff(other) <= EXPIRY_TOLERANCE_MS,
             (one, other) => one == other,
         };
@@ -72,16 +82,17 @@ impl Version {
 }
 
 /// Returns the outcome if the key must not be written, else `None`.
-fn compare(wanted: &[Version], found: Option<Vec<StoredValue<'_>>>, replaces: bool) -> Result<Option<Outcome>, Error> {
+fn compare(wanted: &[Version], found: Option<Vec<StoredValue<'_>>>, policy: Policy) -> Result<Option<Outcome>, Error> {
     let Some(found) = found else { return Ok(None) };
     let version = |stored| Version::of(SavedValue::of(stored, epoch::now_ms()));
     let found: Vec<Version> = found.into_iter().map(version).collect::<Result<_, _>>()?;
-    let is_same = found.len() == wanted.len() && wanted.iter().all(|one| found.iter().any(|other| one.matches(other)));
-    Ok(if is_same { Some(Outcome::Same) } else { (!replaces).then_some(Outcome::Kept) })
+    let is_same =
+        found.len() == wanted.len() && wanted.iter().all(|one| found.iter().any(|other| one.matches(other, policy)));
+    Ok(if is_same { Some(Outcome::Same) } else { (policy == Policy::Keep).then_some(Outcome::Kept) })
 }
 
-/// Restores a key. With `replaces`, overwrites an existing key that differs.
-pub(super) async fn restore(cluster: &Client, saved: Saved, replaces: bool) -> Result<Outcome, Error> {
+/// Restores a key.
+pub(super) async fn restore(cluster: &Client, saved: Saved, policy: Policy) -> Result<Outcome, Error> {
     let (mut wanted, key, is_strong) = match saved {
         Saved::Key(SavedKey { key, values }) => (Version::all_of(without_replaced(&key, values))?, key, false),
         Saved::Strong(SavedStrong { key, values }) => (Version::all_of(values)?, key, true),
@@ -93,9 +104,9 @@ pub(super) async fn restore(cluster: &Client, saved: Saved, replaces: bool) -> R
     let plain = wanted.iter().filter(|version| version.value.crdt_type().is_none());
     let largest = plain.map(|version| version.value.bytes.len()).max();
     let result = if is_strong {
-        restore_strong(cluster, key, wanted, replaces).await
+        restore_strong(cluster, key, wanted, policy).await
     } else {
-        restore_eventual(cluster, key, wanted, replaces).await
+        restore_eventual(cluster, key, wanted, policy).await
     };
     if has_malformed && matches!(result, Ok(Outcome::Written)) {
         return Ok(Outcome::WrittenAsBytes);
@@ -108,7 +119,7 @@ pub(super) async fn restore(cluster: &Client, saved: Saved, replaces: bool) -> R
     })
 }
 
-async fn restore_eventual(cluster: &Client, key: Key, wanted: Vec<Version>, replaces: bool) -> Result<Outcome, Error> {
+async fn restore_eventual(cluster: &Client, key: Key, wanted: Vec<Version>, policy: Policy) -> Result<Outcome, Error> {
     let Some(newest) = wanted.first() else { return Ok(Outcome::Expired) };
     let values = || wanted.iter().map(Version::to_write).collect::<Vec<_>>();
     let mut has_crdt = wanted.iter().any(|version| version.value.crdt_type().is_some());
@@ -119,15 +130,17 @@ async fn restore_eventual(cluster: &Client, key: Key, wanted: Vec<Version>, repl
             has_crdt |= found.iter().flatten().any(|stored| stored.crdt_type.is_some());
             let Visibility { hidden } = parse(&response.body)?;
             let found = found.filter(|_| !hidden).map(|values| without_replaced(&key, values));
-            if let Some(outcome) = compare(&wanted, found, replaces)? {
+            if let Some(outcome) = compare(&wanted, found, policy)? {
                 return Ok(outcome);
             }
             (context, false)
         }
         // A key whose replicas are all corrupt cannot be read until a write without a context replaces it.
-        Err(error) if replaces && error.is_unreadable() => {
+        Err(error) if policy != Policy::Keep && error.is_unreadable() => {
             if has_crdt {
-                return crdt::replace(cluster, &key, &values()).await.map(|()| Outcome::Written);
+                return crdt::replace(cluster, &key, &values(), policy == Policy::Mirror)
+                    .await
+                    .map(|()| Outcome::Written);
             }
             requests::put_exactly(cluster, &key, &[newest.to_write()], None).await?;
             (requests::get_strictly(cluster, &key).await?.1, wanted.len() == 1)
@@ -137,7 +150,7 @@ async fn restore_eventual(cluster: &Client, key: Key, wanted: Vec<Version>, repl
     let mut values = values();
     let excess = drop_excess(&mut values);
     if has_crdt {
-        crdt::replace(cluster, &key, &values).await?;
+        crdt::replace(cluster, &key, &values, policy == Policy::Mirror).await?;
     } else if !is_written {
         // All have the same context, so none replaces another. The newest comes last.
         values.reverse();
@@ -165,12 +178,12 @@ fn drop_excess(values: &mut Vec<Expiring>) -> Result<(), Error> {
     }
 }
 
-async fn restore_strong(cluster: &Client, key: Key, wanted: Vec<Version>, replaces: bool) -> Result<Outcome, Error> {
+async fn restore_strong(cluster: &Client, key: Key, wanted: Vec<Version>, policy: Policy) -> Result<Outcome, Error> {
     let Some(version) = wanted.first() else { return Ok(Outcome::Expired) };
     let put = || put_step(&key, &version.to_write());
     let absent = TransactionCondition { key: key.to_string(), exists: Some(false), ..TransactionCondition::default() };
     // A large value that may have to replace another is not sent twice.
-    let creates = !replaces || version.value.bytes.len() < LARGE_BYTES;
+    let creates = policy == Policy::Keep || version.value.bytes.len() < LARGE_BYTES;
     let get = || get_step(key.as_str());
     let then = vec![if creates { put() } else { get() }];
     let create = TransactionRequest { conditions: vec![absent], then, otherwise: vec![get()] };
@@ -183,11 +196,11 @@ async fn restore_strong(cluster: &Client, key: Key, wanted: Vec<Version>, replac
         // current TTL even in an idle cluster.
         Err(error) if error.kind() == ErrorKind::TooLarge => Some(execute_step(cluster, get()).await?),
         // A write replaces a corrupt key.
-        Err(error) if replaces && error.kind() == ErrorKind::Storage && !error.is_retryable() => None,
+        Err(error) if policy != Policy::Keep && error.kind() == ErrorKind::Storage && !error.is_retryable() => None,
         Err(error) => return Err(error),
     };
     let found = read.as_ref().map_or(Ok(None), |response| found_by(&response.body))?;
-    if let Some(outcome) = compare(&wanted, found, replaces)? {
+    if let Some(outcome) = compare(&wanted, found, policy)? {
         return Ok(outcome);
     }
     execute_step(cluster, put()).await?;

@@ -9,7 +9,7 @@ use quorate_client::{Client, FeedEvent};
 use serde_json::{Value, json};
 
 use crate::docs::manual;
-use crate::support::{Cluster, Node, TIMEOUT, has_program, spawn_with_lines, wait_until, write_file};
+use crate::support::{Cluster, Node, TIMEOUT, has_program, run, spawn_with_lines, wait_until, write_file};
 
 /// Sets the retention, and waits until every node knows it.
 pub(crate) fn retain(cluster: &Cluster, retention: &str) {
@@ -99,6 +99,26 @@ fn a_rejected_request_names_its_cause() {
     assert!(node.cli(&["changes", "--since", &old]).expect_err("it fails").contains("(compacted)"));
     assert!(node.cli(&["layout", "plan", "--feed-retention", "0"]).expect("a plan").contains("warning: Change feed"));
     assert!(node.cli(&["layout", "plan", "--feed-retention", "2years"]).expect_err("too long").contains("a year"));
+}
+
+#[test]
+fn a_cursor_survives_a_restart_but_not_the_restore_of_a_cold_backup() {
+    for later_layouts in [0, 5] {
+        let mut cluster = Cluster::start(1, &[]);
+        retain(&cluster, "1h");
+        let (mut cursor, directory) = (cursor(&cluster.nodes[0]), cluster.nodes[0].directory.clone());
+        let copy = directory.with_extension("copy");
+        cluster.nodes[0].terminate();
+        assert!(run(Command::new("cp").arg("-a").args([&directory, &copy])).status.success());
+        cluster.restart(0);
+        (0..later_layouts).for_each(|more| retain(&cluster, &format!("{}h", 2 + more)));
+        cluster.nodes[0].write("later", &json!(1));
+        assert_eq!(drain(&cluster.nodes[0], &mut cursor, "").len(), 1);
+        cluster.nodes[0].kill();
+        fs::remove_dir_all(&directory).and_then(|()| fs::rename(copy, &directory)).expect("it is restored");
+        cluster.restart(0);
+        wait_until("it gets 410", || cluster.nodes[0].get(&format!("/api/v1/changes?since={cursor}")).status == 410);
+    }
 }
 
 #[test]

@@ -15,7 +15,7 @@ use super::side::{Side, is_about_the_key};
 use crate::cli::backup::file::{Saved, SavedKey};
 use crate::cli::backup::requests::get_strictly;
 use crate::cli::backup::value::{SavedValue, listed_key};
-use crate::cli::backup::write::{self, Outcome};
+use crate::cli::backup::write::{self, Outcome, Policy};
 use crate::cli::console;
 use crate::cli::remote::error::ClientError;
 use crate::epoch;
@@ -90,7 +90,9 @@ impl Copier {
         self.check_prefix(&key)?;
         let shown = entry.values.iter().filter(|_| !entry.hidden);
         let values = shown.map(|value| SavedValue::of(value.clone(), epoch::now_ms())).collect();
-        match write::restore(&self.target.client, Saved::Key(SavedKey { key: key.clone(), values }), true).await? {
+        match write::restore(&self.target.client, Saved::Key(SavedKey { key: key.clone(), values }), Policy::Mirror)
+            .await?
+        {
             // It has no value, or none that lasts.
             Outcome::Expired => self.delete(&key).await?,
             Outcome::Same => self.count(|counts| &mut counts.same),
@@ -99,16 +101,21 @@ impl Copier {
         Ok(())
     }
 
-    /// Deletes a key by its context, which no other cluster would accept.
+    /// Deletes a key, if possible by its context, which no other cluster would accept.
     async fn delete(&self, key: &Key) -> Result<(), Error> {
         self.check_prefix(key)?;
-        let (response, context) = get_strictly(&self.target.client, key).await?;
+        let context = match get_strictly(&self.target.client, key).await {
+            Ok((response, _)) if response.status == StatusCode::NOT_FOUND => {
+                self.count(|counts| &mut counts.same);
+                return Ok(());
+            }
+            Ok((_, context)) => Some(context),
+            // A key whose replicas are all corrupt can only be replaced without a context.
+            Err(error) if error.is_unreadable() => None,
+            Err(error) => return Err(error),
+        };
         self.target.check_cluster()?;
-        if response.status == StatusCode::NOT_FOUND {
-            self.count(|counts| &mut counts.same);
-            return Ok(());
-        }
-        let options = WriteOptions { context: Some(context), ..WriteOptions::default() };
+        let options = WriteOptions { context, ..WriteOptions::default() };
         self.target.client.delete_with(key.as_str(), options).await?;
         self.count(|counts| &mut counts.deleted);
         Ok(())

@@ -147,7 +147,8 @@ impl Mirror {
             let (page, now_ms): (FeedResponse<FeedEntry<'_>>, _) = (parse(&response.body)?, epoch::now_ms());
             self.copier.apply(&page.changes).await?;
             self.state.replace_with(|state| {
-                let caught_up_at_ms = if page.more { state.caught_up_at_ms } else { Some(now_ms) };
+                let lacks_keys = page.more || self.copier.counts.get().failed > 0;
+                let caught_up_at_ms = if lacks_keys { state.caught_up_at_ms } else { Some(now_ms) };
                 State { cursor: Some(page.cursor), caught_up_at_ms, ..std::mem::take(state) }
             });
             if once && !page.more {

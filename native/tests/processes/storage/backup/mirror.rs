@@ -65,9 +65,15 @@ fn cli(node: &Node, line: &str) {
 
 /// Writes a key of each kind.
 fn write_all_kinds(node: &Node, round: u32) {
-    for line in
-        ["put m:ttl 1 --ttl #h", "counter add m:counter #", "set add m:set #", "map set m:map f#=#", "put other #"]
-    {
+    for line in [
+        "put m:ttl 1 --ttl #h",
+        "counter add m:counter #",
+        "counter add m:limit #",
+        "expire m:limit #h",
+        "set add m:set #",
+        "map set m:map f#=#",
+        "put other #",
+    ] {
         cli(node, &line.replace('#', &round.to_string()));
     }
     node.request("PUT", "/api/v1/data/m:bytes", &[("Content-Type", "image/png")], &round.to_be_bytes());

@@ -17,23 +17,26 @@ const IDLE_POLLS: u32 = 10;
 /// The newest stretch of the logs, or `None` if it could not be read.
 type Latest = Option<Tail>;
 
+/// The channel of the poll, while one runs.
 #[derive(Debug, Default)]
-pub(crate) struct SharedTail(Mutex<watch::Sender<Latest>>);
+pub(crate) struct SharedTail(Mutex<Option<watch::Sender<Latest>>>);
 
 pub(super) struct Subscription(watch::Receiver<Latest>);
 
 impl SharedTail {
-    /// Adds a consumer. The first one starts a poll, which ends after the last has left.
+    /// Adds a consumer. The first one starts the poll.
     pub(super) fn subscribe(&self, app: &Arc<App>) -> Subscription {
-        let mut sender = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        if sender.is_closed() {
-            *sender = watch::Sender::default();
-        }
-        let receiver = sender.subscribe();
-        if sender.sender_count() == 1 {
+        let start = || {
+            let sender = watch::Sender::default();
             tokio::spawn(poll(app.clone(), sender.clone()));
-        }
-        Subscription(receiver)
+            sender
+        };
+        Subscription(self.0.lock().unwrap_or_else(PoisonError::into_inner).get_or_insert_with(start).subscribe())
+    }
+
+    /// Returns true if the last consumer has left. The poll must end then.
+    fn close_if_unused(&self) -> bool {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner).take_if(|sender| sender.is_closed()).is_some()
     }
 }
 
@@ -52,7 +55,7 @@ async fn poll(app: Arc<App>, sender: watch::Sender<Latest>) {
     ticks.reset();
     for turn in (0..IDLE_POLLS).cycle() {
         ticks.tick().await;
-        if sender.is_closed() {
+        if app.feed_tail.close_if_unused() {
             return;
         }
         let changes = read(&app, from.as_ref()).await.ok();
