@@ -9,7 +9,7 @@ use alloc::vec::Vec;
 
 use serde::{Deserialize, Serialize};
 
-use super::{FeedMessage, Rejection};
+use super::Rejection;
 use crate::causality::SiblingSet;
 use crate::hash::{Position, Slice};
 use crate::id::{Key, RequestId};
@@ -153,9 +153,6 @@ impl ListMessage {
     /// Validates a received message: everything is inside the slice, sorted and within the limits.
     pub(super) fn validate(&self, slice: Slice) -> Result<(), String> {
         let is_good = match self {
-            Self::Ask { parts, wanted, .. } if parts.is_empty() && wanted.values => {
-                wanted.prefix.len() <= limits::PAGE_BYTES_MAX as usize && FeedMessage::of(self).is_some()
-            }
             // Either bound may be a key and one more character.
             Self::Ask { parts, wanted, .. } if parts.is_empty() => {
                 wanted.prefix.len() <= 3 * limits::KEY_BYTES_MAX && wanted.range().is_some()

@@ -44,7 +44,7 @@ impl Checker {
             let is_missing = |(key, dot): &(&Key, Dot)| {
                 // A region pulls earlier writes from a quorum, and anti-entropy brings those that fewer owners had.
                 self.oracle.minted_at(key, *dot) > self.region_added.get(&region).copied()
-                    && !hosts().any(|host| cluster.hosts[host].knows(key, *dot))
+                    && !self.oracle.is_known(key, *dot, |dot| hosts().any(|host| cluster.hosts[host].knows(key, dot)))
                     && !cluster.hosts().any(|host| host.will_send(key, *dot, region))
             };
             let (key, dot) = self.losses.promised().find(is_missing)?;

@@ -1,5 +1,5 @@
 //! A consumer of the change feed that follows the manual: it takes a cursor, lists the keys, follows the cursor, and
-//! starts over when told to.
+//! starts over after a gap.
 
 use alloc::collections::BTreeMap;
 use alloc::sync::Arc;

@@ -150,7 +150,7 @@ impl History {
     }
 
     /// Returns the other dots with the same idempotency key as a write, whatever they superseded.
-    fn duplicates_of(&self, dot: Dot) -> impl Iterator<Item = Dot> {
+    pub(super) fn duplicates_of(&self, dot: Dot) -> impl Iterator<Item = Dot> {
         let request = self.minted.get(&dot).and_then(|minted| minted.request);
         let all = request.into_iter().flat_map(|_| &self.minted);
         all.filter(move |(other, minted)| minted.request == request && **other != dot).map(|(other, _)| *other)

@@ -259,6 +259,11 @@ impl Oracle {
         history.minted.keys().any(|of| history.is_past(dot, *of) && self.is_acknowledged(key, *of))
     }
 
+    /// Returns true if a write's own dot is known, or that of a retry with the same idempotency key.
+    pub(super) fn is_known(&self, key: &Key, dot: Dot, knows: impl Fn(Dot) -> bool) -> bool {
+        knows(dot) || self.keys.get(key).is_some_and(|history| history.duplicates_of(dot).any(knows))
+    }
+
     /// Returns true if a set holds this write, possibly under the dot of a retry.
     pub(super) fn is_live_in(&self, key: &Key, dot: Dot, set: &SiblingSet) -> bool {
         self.keys.get(key).is_some_and(|history| history.dots_of(dot).any(|dot| set.contains(dot)))
@@ -315,7 +320,8 @@ impl Oracle {
         max: usize,
     ) -> Option<Violation> {
         let history = self.history(key)?;
-        let ranges = set.context().ranges_of(dot.actor).count();
+        // One step may mint several dots, and each is checked with the events before it.
+        let ranges = set.context().ranges_of(dot.actor).filter(|range| range.after < dot.counter).count();
         let detail = || format!("its actor has {ranges} dot ranges after {} writes", history.minted.len());
         (ranges > max).then(|| violation(Invariant::OneSpanEach, now, key, dot, &detail()))
     }
