@@ -582,6 +582,7 @@ impl ShardMessage {
         };
         match self {
             Self::Exchange(message) => message.validate(slice),
+            Self::List(message) if FeedMessage::of(message).is_some() => Ok(()),
             Self::List(message) => message.validate(slice),
             Self::Read { key, .. }
             | Self::Write { key, .. }

@@ -11,6 +11,7 @@ use super::{ListFilter, ListMessage, Rejection, ShardMessage};
 use crate::change_log::{LogPage, LogQuery, pack, unpack};
 use crate::id::RequestId;
 use crate::layout::LayoutId;
+use crate::limits;
 
 /// A query of a change log, or its response.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -36,7 +37,8 @@ impl FeedMessage {
     pub(crate) fn of(message: &ListMessage) -> Option<(RequestId, Self)> {
         match message {
             ListMessage::Ask { request, wanted, parts, .. } if wanted.values && parts.is_empty() => {
-                Some((*request, unpack(&wanted.prefix)?))
+                let text = Some(&wanted.prefix).filter(|text| text.len() <= limits::PAGE_BYTES_MAX as usize)?;
+                Some((*request, unpack(text)?))
             }
             _ => None,
         }

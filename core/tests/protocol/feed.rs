@@ -162,7 +162,7 @@ fn the_log_of_a_stale_replica_resurrects_nothing() {
 }
 
 #[test]
-fn a_consumer_is_told_to_start_over_whenever_changes_may_be_missing() {
+fn a_consumer_starts_over_whenever_changes_may_be_missing() {
     type Case = (&'static str, u32, fn(&mut World), fn(&FeedError) -> bool);
     let is_invalidated = |error: &FeedError| *error == FeedError::Invalidated;
     let cases: [Case; 5] = [

@@ -8,7 +8,7 @@ use crate::shard::store::Context;
 use crate::storage::Storage;
 use crate::time::Time;
 
-/// The time of one pass over all slices.
+/// The time in which all slices are scanned once.
 const INTERVAL: Duration = Duration::from_secs(10);
 
 #[derive(Clone, Debug)]

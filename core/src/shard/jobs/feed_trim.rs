@@ -1,4 +1,4 @@
-//! Trims the change log by age, in passes over all slices. Consumers pin nothing. A log that is too large, or on a full
+//! Trims the change log by age, slice by slice. Consumers pin nothing. A log that is too large, or on a full
 //! disk, is trimmed to a lower age: the same in every slice, so that a busy one cannot push out another's newest rows.
 
 use core::time::Duration;

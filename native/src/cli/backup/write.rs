@@ -113,7 +113,7 @@ pub(super) async fn restore(cluster: &Client, saved: Saved, policy: Policy) -> R
     }
     result.map_err(|error| match largest {
         Some(bytes) if error.kind() == ErrorKind::TooLarge => {
-            Error::invalid(format!("{error}; start the nodes with --max-value-size {bytes} or more, and restore again"))
+            Error::invalid(format!("{error}; start the nodes with --max-value-size {bytes} or more, and run it again"))
         }
         _ => error,
     })

@@ -66,9 +66,8 @@ pub(crate) async fn run(arguments: MirrorArguments, out: &mut impl Write) -> Res
         result = mirror.follow(arguments.once) => result,
         result = mirror.keep_reporting(is_json, out) => result.map_err(Into::into),
     };
-    let report = mirror.report();
+    let report = result.map(|()| mirror.report())?;
     print(&report, is_json, out)?;
-    result?;
     match report.counts.failed {
         0 => Ok(()),
         failed => {
@@ -145,6 +144,9 @@ impl Mirror {
                 response => response.map_err(|error| self.copier.source.failure(&error))?,
             };
             let (page, now_ms): (FeedResponse<FeedEntry<'_>>, _) = (parse(&response.body)?, epoch::now_ms());
+            if page.changes.is_empty() {
+                self.copier.target.probe().await?;
+            }
             self.copier.apply(&page.changes).await?;
             self.state.replace_with(|state| {
                 let lacks_keys = page.more || self.copier.counts.get().failed > 0;

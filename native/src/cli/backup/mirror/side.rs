@@ -3,7 +3,8 @@
 use std::cell::Cell;
 use std::time::{Duration, Instant};
 
-use quorate_client::transport::ClusterPin;
+use quorate_client::raw::Request;
+use quorate_client::transport::{ClusterPin, PROBE};
 use quorate_client::{Client, Error, ErrorKind};
 use tokio::time::sleep;
 
@@ -77,7 +78,20 @@ impl Side {
 
     /// Names this side in an error that ends the mirror.
     pub(super) fn failure(&self, error: &Error) -> ClientError {
-        failure(self.name, error)
+        let remedy = match error.kind() {
+            ErrorKind::WrongCluster | ErrorKind::InvalidArgument => {
+                ". Check its address; for another cluster or region, start with a new state file"
+            }
+            ErrorKind::Forbidden => ". Check its token, and --prefix",
+            _ => "",
+        };
+        failure(self.name, &format_args!("{error}{remedy}"))
+    }
+
+    /// Waits until the cluster responds, and fails if another has taken its place.
+    pub(super) async fn probe(&self) -> Result<(), ClientError> {
+        let response = self.retrying(async |client| client.execute(Request::get(format!("{PROBE}?")), None).await);
+        response.await.map(drop).map_err(|error| self.failure(&error))
     }
 }
 

@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 use tempfile::TempDir;
 
 use crate::eventual::changes::retain;
-use crate::support::{Cluster, Node, outcome, quorate, spawn_with_lines, wait_until};
+use crate::support::{Cluster, Node, TIMEOUT, outcome, quorate, spawn_with_lines, wait_until};
 
 struct Pair {
     source: Cluster,
@@ -106,6 +106,11 @@ fn it_copies_and_follows_every_kind_of_key_through_outages_of_all_three() {
     assert!(mirror.1.iter().any(|line| line.starts_with("following: ") && line.contains("; lag ")));
     assert_eq!(pair.nodes()[1].read("m:counter").json()["value"], 6);
     assert_eq!(keys(pair.nodes()[1], "o").into_keys().collect::<Vec<_>>(), ["own"]);
+
+    pair.target.nodes[0].kill();
+    fs::remove_dir_all(&pair.target.nodes[0].directory).expect("the target is rebuilt");
+    pair.target.restart(0);
+    assert_eq!(mirror.0.wait_within(TIMEOUT).expect("a child").and_then(|status| status.code()), Some(1));
 }
 
 #[test]
