@@ -1,5 +1,6 @@
 //! The limits of this crate. Every queue, loop and message is bounded.
 
+use core::ops::RangeInclusive;
 use core::time::Duration;
 
 #[doc(hidden)]
@@ -251,6 +252,14 @@ pub const STRONG_SHOWN_MAX: u64 = 10;
 pub const STRONG_HISTORY_MAX: u64 = 1_000_000;
 /// Most bytes of keys and replaced values that the history retains.
 pub const STRONG_HISTORY_BYTES_MAX: u64 = 256 * 1_024 * 1_024;
+/// The retentions of the history of the strong keys that may be configured.
+pub const STRONG_HISTORY_RETENTIONS: RangeInclusive<Duration> = Duration::from_secs(1)..=Duration::from_hours(168);
+/// The heartbeat intervals of Raft that may be configured.
+pub const RAFT_HEARTBEAT_INTERVALS: RangeInclusive<Duration> = Duration::from_millis(10)..=Duration::from_secs(5);
+/// Longest election timeout of Raft. A recovery from quorum loss must outwait an election within its own timeout.
+pub const RAFT_ELECTION_TIMEOUT_MAX: Duration = Duration::from_secs(10);
+/// The sizes of the Raft log that may be configured, in bytes. The log is held in memory.
+pub const RAFT_LOG_SIZES: RangeInclusive<usize> = 1 << 20..=1 << 30;
 /// Bytes of unapplied Raft entries on a leader above which puts wait. Other transactions wait above 1.5 times this.
 pub const STRONG_UNAPPLIED_BYTES_MAX: usize = 8 * 1_024 * 1_024;
 /// Bytes of one page of a snapshot of the strong keys (two rows may exceed it).

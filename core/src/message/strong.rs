@@ -118,6 +118,7 @@ pub enum StrongMessage {
     },
     /// A notice that the receiver of a page lacks the earlier ones, for example after a restart. The snapshot restarts.
     /// With snapshot id 0, the sender's replica is corrupt and it requests a snapshot; older releases ignore that.
+    /// The highest id adds that the sender has space for the snapshot, although it accepts no entries.
     SnapshotLost {
         /// The group.
         group: GroupId,

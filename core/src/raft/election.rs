@@ -3,9 +3,7 @@
 use alloc::vec::Vec;
 use core::time::Duration;
 
-use super::{
-    ELECTION_TIMEOUT, ElectionStage, HEARTBEAT_INTERVAL, Message, Raft, RequestVote, RequestVoteResponse, Role, Term,
-};
+use super::{ElectionStage, Message, Raft, RaftSettings, RequestVote, RequestVoteResponse, Role, Term};
 use crate::id::RaftMemberId;
 use crate::planted::planted;
 use crate::sorted::SortedSet;
@@ -55,15 +53,15 @@ impl Backoff {
     }
 
     /// Records that the current term is durable. Returns true if that was slow.
-    pub(super) fn note_durable(&mut self, now: Time) -> bool {
+    pub(super) fn note_durable(&mut self, now: Time, settings: &RaftSettings) -> bool {
         let took = now.since(self.entered_at);
-        self.fsync = if took > HEARTBEAT_INTERVAL { took.min(FSYNC_MAX) } else { Duration::ZERO };
+        self.fsync = if took > settings.heartbeat_interval { took.min(FSYNC_MAX) } else { Duration::ZERO };
         !self.fsync.is_zero()
     }
 
     /// Returns the election timeout. An election takes two consecutive fsyncs: the candidate's, then the voter's.
-    fn timeout(self) -> Duration {
-        ELECTION_TIMEOUT * (1 << self.terms.saturating_sub(TERMS_BEFORE_BACKOFF).min(DOUBLINGS_MAX)) + self.fsync * 2
+    fn timeout(self, base: Duration) -> Duration {
+        base * (1 << self.terms.saturating_sub(TERMS_BEFORE_BACKOFF).min(DOUBLINGS_MAX)) + self.fsync * 2
     }
 }
 
@@ -71,8 +69,9 @@ impl Raft {
     /// Returns the minimum wait before the next pre-vote. A failed pre-vote changes no term, so it is retried without
     /// backoff.
     pub(super) fn election_timeout(&self) -> Duration {
-        planted!(self.bugs, FixedElectionTimeout, return ELECTION_TIMEOUT);
-        if self.is_pre_candidate() { ELECTION_TIMEOUT } else { self.backoff.timeout() }
+        let base = self.settings.election_timeout;
+        planted!(self.bugs, FixedElectionTimeout, return base);
+        if self.is_pre_candidate() { base } else { self.backoff.timeout(base) }
     }
 
     /// Returns whether this member is in a pre-vote.

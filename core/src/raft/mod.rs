@@ -29,6 +29,7 @@ mod log;
 mod log_id;
 mod message;
 mod replication;
+mod settings;
 mod status;
 #[cfg(test)]
 mod tests;
@@ -46,17 +47,13 @@ pub use self::message::{
     AppendEntries, AppendEntriesResponse, ElectionStage, Message, RequestVote, RequestVoteResponse,
 };
 use self::replication::Leadership;
+pub use self::settings::{RaftSettings, RaftSettingsError};
 #[doc(hidden)]
 pub use crate::aliases::raft::*;
 use crate::id::{NodeId, RaftMemberId};
 use crate::planted::{Planted, planted};
 use crate::rng::Rng;
 use crate::time::Time;
-
-/// The interval between the leader's heartbeats.
-const HEARTBEAT_INTERVAL: Duration = Duration::from_millis(100);
-/// The minimum election timeout. The maximum is twice as long.
-const ELECTION_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// A message to another member.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -115,6 +112,7 @@ enum Role {
 #[derive(Clone, Debug)]
 pub struct Raft {
     id: RaftMemberId,
+    settings: RaftSettings,
     rng: Rng,
     bugs: Planted,
     // Persistent state on all servers: durable before any message that depends on it is sent.
@@ -146,11 +144,12 @@ pub struct Raft {
 
 impl Raft {
     /// Starts as a follower.
-    pub(crate) fn start(now: Time, start: Start, rng: Rng, bugs: Planted) -> Self {
+    pub(crate) fn start(now: Time, start: Start, settings: RaftSettings, rng: Rng, bugs: Planted) -> Self {
         let Start { seat: member_id, current_term, voted_for, log, applied } = start;
         let durable = DurableVersion { term: current_term, last: log.last() };
         let mut raft = Self {
             id: member_id,
+            settings,
             rng,
             bugs,
             current_term,
@@ -212,7 +211,7 @@ impl Raft {
     pub fn on_durable(&mut self, now: Time, saved: DurableVersion) {
         let was_persisting_term = self.is_persisting_term();
         self.durable.term = self.durable.term.max(saved.term);
-        if was_persisting_term && !self.is_persisting_term() && self.backoff.note_durable(now) {
+        if was_persisting_term && !self.is_persisting_term() && self.backoff.note_durable(now, &self.settings) {
             self.reset_election_timer(now);
         }
         // Ignore an entry that has been replaced meanwhile.
@@ -261,7 +260,7 @@ impl Raft {
     /// Returns whether the leader is committing entries without this follower, because its disk is or was full.
     #[must_use]
     pub fn is_left_behind(&self, now: Time) -> bool {
-        let has_lasted = |since| now.since(since) >= HEARTBEAT_INTERVAL * 2;
+        let has_lasted = |since| now.since(since) >= self.settings.heartbeat_interval * 2;
         !self.is_leader() && self.has_live_leader(now) && self.left_behind_since.is_some_and(has_lasted)
     }
 
@@ -301,6 +300,10 @@ impl Raft {
     #[must_use]
     pub const fn id(&self) -> RaftMemberId {
         self.id
+    }
+
+    pub(crate) const fn settings(&self) -> &RaftSettings {
+        &self.settings
     }
 
     /// Returns `currentTerm`.
@@ -379,7 +382,8 @@ impl Raft {
     /// Returns whether this member is the leader, or has heard from one within the election timeout.
     fn has_live_leader(&self, now: Time) -> bool {
         self.is_leader()
-            || self.leader.is_some() && self.last_contact.is_some_and(|at| now.since(at) < ELECTION_TIMEOUT)
+            || self.leader.is_some()
+                && self.last_contact.is_some_and(|at| now.since(at) < self.settings.election_timeout)
     }
 
     /// Receiver implementation of `AppendEntries` (figure 2).

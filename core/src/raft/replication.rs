@@ -5,8 +5,8 @@ use alloc::vec::Vec;
 use core::time::Duration;
 
 use super::{
-    AppendEntries, AppendEntriesResponse, Backoff, DiskSpace, ELECTION_TIMEOUT, Entry, HEARTBEAT_INTERVAL, Index, Log,
-    LogId, Message, Payload, Raft, Role,
+    AppendEntries, AppendEntriesResponse, Backoff, DiskSpace, Entry, Index, Log, LogId, Message, Payload, Raft,
+    RaftSettings, Role,
 };
 use crate::id::RaftMemberId;
 use crate::planted::planted;
@@ -21,11 +21,9 @@ const APPEND_ENTRIES_MAX: usize = 4_096;
 const IN_FLIGHT_MAX: usize = 8;
 /// The size of the entries in flight above which a heartbeat may be delayed behind them.
 const BACKLOG_BYTES: usize = 64 * 1_024;
-/// The silence after which a follower's heartbeats may be delayed, too.
-const SILENT_AFTER: Duration = Duration::from_millis(150);
 /// The delay before retrying entries that a full follower has rejected.
 const FULL_RETRY_AFTER: Duration = Duration::from_secs(2);
-/// The time for which the leader's disk may lag behind a quorum before it transfers leadership.
+/// The least time for which the leader's disk may lag behind a quorum before it transfers leadership.
 const SLOW_DISK_AFTER: Duration = Duration::from_secs(1);
 
 /// The volatile state of a leader (figure 2), reinitialised after each election.
@@ -97,13 +95,13 @@ impl FollowerProgress {
     }
 
     /// Returns whether it has responded recently.
-    fn is_recently_active(&self, now: Time) -> bool {
-        now.since(self.last_contact) < ELECTION_TIMEOUT * 2
+    fn is_recently_active(&self, now: Time, settings: &RaftSettings) -> bool {
+        now.since(self.last_contact) < settings.election_timeout * 2
     }
 
     /// Returns whether it has responded recently and needs no snapshot.
-    fn is_responsive(&self, now: Time) -> bool {
-        self.is_recently_active(now) && !matches!(self.mode, ReplicationMode::Snapshot)
+    fn is_responsive(&self, now: Time, settings: &RaftSettings) -> bool {
+        self.is_recently_active(now, settings) && !matches!(self.mode, ReplicationMode::Snapshot)
     }
 
     /// Returns the number of entries that its disk state allows in the next message.
@@ -117,11 +115,11 @@ impl FollowerProgress {
     }
 
     /// Returns whether a heartbeat queued behind its entries may arrive too late.
-    fn may_miss_heartbeat(&self, now: Time, log: &Log) -> bool {
+    fn may_miss_heartbeat(&self, now: Time, log: &Log, settings: &RaftSettings) -> bool {
         let in_flight = || log.bytes_after(self.match_index).saturating_sub(log.bytes_after(self.next_index.before()));
         match self.mode {
             ReplicationMode::Snapshot => false,
-            _ if now.since(self.last_contact) >= SILENT_AFTER => true,
+            _ if now.since(self.last_contact) >= settings.heartbeat_interval * 3 / 2 => true,
             ReplicationMode::Replicate { .. } => in_flight() > BACKLOG_BYTES,
             ReplicationMode::Probe { .. } => false,
         }
@@ -202,10 +200,12 @@ impl Raft {
 
     /// Leaders, periodically: send a heartbeat. Steps down if no quorum has responded (check quorum).
     pub(super) fn heartbeat(&mut self, now: Time) {
-        self.due = now + HEARTBEAT_INTERVAL;
+        let settings = self.settings;
+        self.due = now + settings.heartbeat_interval;
         let Role::Leader(leadership) = &mut self.role else { return };
-        let is_recently_active =
-            |member_id| leadership.followers.get(&member_id).is_none_or(|follower| follower.is_recently_active(now));
+        let is_recently_active = |member_id| {
+            leadership.followers.get(&member_id).is_none_or(|follower| follower.is_recently_active(now, &settings))
+        };
         if !self.log.configuration().has_quorum(is_recently_active) && now >= leadership.check_quorum_from {
             return self.become_follower(now);
         }
@@ -215,7 +215,8 @@ impl Raft {
         leadership.transferee.take_if(|(_, until)| *until <= now);
         let is_behind = self.commit_index > self.durable.last.index;
         leadership.disk_behind_since = if is_behind { leadership.disk_behind_since.or(Some(now)) } else { None };
-        if leadership.disk_behind_since.is_some_and(|since| now.since(since) >= SLOW_DISK_AFTER) {
+        let slow_after = SLOW_DISK_AFTER.max(settings.election_timeout * 2);
+        if leadership.disk_behind_since.is_some_and(|since| now.since(since) >= slow_after) {
             self.transfer_leadership(now);
         }
         self.broadcast_append(now, true);
@@ -226,7 +227,9 @@ impl Raft {
         let follower_ids: Vec<RaftMemberId> = leadership.followers.keys().copied().collect();
         for member_id in follower_ids {
             if is_heartbeat
-                && self.follower(member_id).is_some_and(|follower| follower.may_miss_heartbeat(now, &self.log))
+                && self
+                    .follower(member_id)
+                    .is_some_and(|follower| follower.may_miss_heartbeat(now, &self.log, &self.settings))
             {
                 self.send(member_id, Message::AppendEntries(self.bare_heartbeat()), false);
             }
@@ -436,11 +439,12 @@ impl Raft {
             .followers
             .iter()
             .filter(|(member_id, _)| configuration.may_vote(**member_id) && is_eligible(**member_id));
-        let active = followers.filter(|(_, follower)| now.since(follower.last_contact) < ELECTION_TIMEOUT);
+        let active =
+            followers.filter(|(_, follower)| now.since(follower.last_contact) < self.settings.election_timeout);
         let best = active.max_by_key(|(_, follower)| (follower.full_disk.is_none(), follower.match_index));
         let Some((member_id, follower)) = best else { return false };
         let (member_id, is_ready) = (*member_id, follower.match_index == self.log.last().index);
-        leadership.transferee = Some((member_id, now + ELECTION_TIMEOUT));
+        leadership.transferee = Some((member_id, now + self.settings.election_timeout));
         if is_ready {
             self.send(member_id, Message::TimeoutNow { term: self.current_term }, false);
         }
@@ -462,13 +466,15 @@ impl Raft {
 
     /// Returns the followers that have responded recently and need no snapshot.
     pub fn responsive(&self, now: Time) -> impl Iterator<Item = RaftMemberId> {
-        self.followers().filter(move |(_, follower)| follower.is_responsive(now)).map(|(member_id, _)| *member_id)
+        self.followers()
+            .filter(move |(_, follower)| follower.is_responsive(now, &self.settings))
+            .map(|(member_id, _)| *member_id)
     }
 
     /// Returns whether a follower has responded recently.
     #[must_use]
     pub fn is_recently_active(&self, now: Time, member_id: RaftMemberId) -> bool {
-        self.follower(member_id).is_some_and(|follower| follower.is_recently_active(now))
+        self.follower(member_id).is_some_and(|follower| follower.is_recently_active(now, &self.settings))
     }
 
     fn follower(&self, member_id: RaftMemberId) -> Option<&FollowerProgress> {
@@ -523,7 +529,8 @@ impl Raft {
     pub fn needs_full_follower(&self, now: Time) -> bool {
         let configuration = self.log.configuration();
         let helps = |member_id| {
-            self.follower(member_id).is_none_or(|other| other.full_disk.is_none() && other.is_responsive(now))
+            self.follower(member_id)
+                .is_none_or(|other| other.full_disk.is_none() && other.is_responsive(now, &self.settings))
         };
         self.full_followers()
             .any(|member_id| configuration.may_vote(member_id) && self.is_recently_active(now, member_id))

@@ -96,7 +96,7 @@ impl Group {
         let Disk { term, vote, first_configuration, entries } = server.disk.clone();
         let log = Log::new(LogId::default(), first_configuration, entries);
         let start = Start { seat: member_id, current_term: term, voted_for: vote, log, applied: Index(0) };
-        server.raft = Some(Raft::start(now, start, rng, bugs));
+        server.raft = Some(Raft::start(now, start, RaftSettings::default(), rng, bugs));
         (server.writing, server.held) = Default::default();
         server.writes_begun = server.writes_ended;
     }
@@ -319,7 +319,7 @@ fn planted_bugs_violate_the_properties() {
 fn voter((current_term, voted_for): (Term, Option<RaftMemberId>), entries: Vec<Entry>, bugs: Planted) -> Raft {
     let log = Log::new(LogId::default(), RaftConfiguration::first(members(&[1, 2, 3])), entries);
     let start = Start { seat: RaftMemberId(1), current_term, voted_for, log, applied: Index(0) };
-    Raft::start(Time::ZERO, start, Rng::labelled(1, "voter"), bugs)
+    Raft::start(Time::ZERO, start, RaftSettings::default(), Rng::labelled(1, "voter"), bugs)
 }
 
 /// Returns the response of a follower with free space to the leader of term 2.

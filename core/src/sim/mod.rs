@@ -52,6 +52,7 @@ pub use swarm::story::{Line, Story};
 pub use world::bandwidth::Bandwidth;
 pub use world::disk::{Corruption, SimStore};
 pub use world::host::node_name;
+pub use world::raft_settings::RAFT_SETTINGS_SEEDS;
 pub use world::slow_reads::SLOW_READ_SEEDS;
 
 #[doc(hidden)]

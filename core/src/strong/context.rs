@@ -17,6 +17,7 @@ use crate::message::{Envelope, Message, StrongMessage};
 use crate::node::{FromShard, NodeEvent, RoutingSnapshot};
 use crate::planted::Planted;
 use crate::prefetch::Prefetcher;
+use crate::raft::RaftSettings;
 use crate::rng::Rng;
 use crate::storage::Seq;
 use crate::time::{Time, WallTime};
@@ -32,6 +33,7 @@ pub(super) struct Context<S> {
     pub(super) effects: Effects<Output>,
     pub(super) wall: WallTime,
     pub(super) routing: Option<Arc<RoutingSnapshot>>,
+    pub(super) settings: RaftSettings,
     start: Start,
     /// Messages that wait for their batch to become durable.
     held: VecDeque<(Seq, Output)>,
@@ -41,7 +43,7 @@ pub(super) struct Context<S> {
 }
 
 impl<S> Context<S> {
-    pub(super) fn new(start: Start, storage: S, rng: Rng) -> Self {
+    pub(super) fn new(start: Start, settings: RaftSettings, storage: S, rng: Rng) -> Self {
         // The lower numbers belong to the shards.
         let effects = Effects::new(start.node.clone(), start.boot, u64::MAX, start.config.trace);
         let (wall, routing, held, durable, saved) = Default::default();
@@ -53,6 +55,7 @@ impl<S> Context<S> {
             effects,
             wall,
             routing,
+            settings,
             start,
             held,
             durable,

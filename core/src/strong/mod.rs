@@ -52,6 +52,7 @@ pub use crate::aliases::strong::*;
 use crate::effects::Outputs;
 use crate::node::StartError;
 use crate::prefetch::{POLL_INTERVAL, Prefetch, Prefetcher};
+use crate::raft::RaftSettings;
 use crate::rng::Rng;
 use crate::storage::{Storage, StorageError};
 use crate::time::{Time, WallTime};
@@ -91,8 +92,22 @@ impl<S: Storage> Strong<S> {
     /// # Errors
     /// Returns a [`StartError`] if the store cannot be read. Nothing is changed in that case.
     pub fn start(now: Time, start: Start, storage: S, rng: Rng) -> Result<Self, StartError> {
+        Self::start_with(now, start, RaftSettings::default(), storage, rng)
+    }
+
+    /// Like [`Self::start`], with settings that have passed [`RaftSettings::validate`].
+    ///
+    /// # Errors
+    /// Returns a [`StartError`] if the store cannot be read. Nothing is changed in that case.
+    pub fn start_with(
+        now: Time,
+        start: Start,
+        settings: RaftSettings,
+        storage: S,
+        rng: Rng,
+    ) -> Result<Self, StartError> {
         let actor = start.actor;
-        let mut context = Context::new(start, storage, rng);
+        let mut context = Context::new(start, settings, storage, rng);
         Ok(Self {
             membership: Membership::read(now, &mut context, actor)?,
             requests: Requests::new(&mut context),

@@ -16,8 +16,8 @@ use crate::time::Time;
 
 /// The member id by which a node without a replica asks the leader whether the group can do without it.
 pub(super) const NO_MEMBER: RaftMemberId = RaftMemberId(0);
-/// The time without a sign of a leader after which the group counts as having none. A leader announces itself more
-/// often.
+/// The least time without a sign of a leader after which the group counts as having none. A leader announces itself
+/// more often.
 const LEADERLESS_AFTER: Duration = Duration::from_secs(6);
 /// The time after which a learner that has caught up, and replaces no voter of its node, is not going to be promoted.
 const PROMOTED_WITHIN: Duration = Duration::from_secs(2);
@@ -63,7 +63,7 @@ impl Readiness {
             // A group that is about to open may start without this store.
             let opens_soon = NotReady::of(context.layout()).is_some_and(|reason| reason.opens_soon);
             let is_alone = context.layout().is_some_and(|layout| layout.len() == 1);
-            self.is_ready = !opens_soon || is_alone || !context.is_new_store() && self.is_leaderless(now);
+            self.is_ready = !opens_soon || is_alone || !context.is_new_store() && self.is_leaderless(context);
             return;
         };
         let may_be_spare = context.layout().is_some_and(|layout| layout.len() > layout.voter_count());
@@ -79,11 +79,11 @@ impl Readiness {
         }
         let is_voter = |replica: &Replica| replica.raft.log().configuration().may_vote(replica.raft.id());
         let has_kept_data = !context.is_new_store() && (may_be_spare || replica.is_some_and(is_voter));
-        self.is_ready |= has_kept_data && self.is_leaderless(now);
+        self.is_ready |= has_kept_data && self.is_leaderless(context);
     }
 
-    fn is_leaderless(&self, now: Time) -> bool {
-        now.since(self.last_leader_contact) >= LEADERLESS_AFTER
+    fn is_leaderless<S>(&self, context: &Context<S>) -> bool {
+        context.now().since(self.last_leader_contact) >= LEADERLESS_AFTER.max(context.settings.election_time() * 2)
     }
 
     fn follow_replica(&mut self, now: Time, me: &NodeId, replica: &Replica) {

@@ -24,9 +24,6 @@ use crate::sorted::SortedMap;
 use crate::time::Time;
 use crate::transaction::{ResponsePayload, StrongError, StrongReply, StrongResponse};
 
-/// The time for which no replica may report a leader, which is longer than an election. If one still reports a leader
-/// after this time, no recovery is needed.
-const LEADERLESS_FOR: Duration = Duration::from_secs(3);
 /// The interval at which the replicas are polled.
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
@@ -132,7 +129,9 @@ impl Recovery {
                 }
             }
         }
-        let is_quiet = self.attempt.as_ref().is_some_and(|attempt| now.since(attempt.led_at) >= LEADERLESS_FOR);
+        // No replica may report a leader for longer than an election takes.
+        let is_quiet =
+            self.attempt.as_ref().is_some_and(|attempt| now.since(attempt.led_at) >= context.settings.election_time());
         if is_quiet && self.pending_node(context, &nodes).is_none() {
             self.choose_replica(context, requests, &nodes, empty);
         }
@@ -159,7 +158,7 @@ impl Recovery {
         let Some(attempt) = self.attempt.as_mut().filter(|attempt| attempt.number == number) else { return };
         if let Some(leader) = report.as_ref().and_then(|report| report.leader.as_ref()) {
             attempt.led_at = now;
-            if now.since(attempt.since) >= LEADERLESS_FOR {
+            if now.since(attempt.since) >= context.settings.election_time() {
                 let reason = format!("{leader} is the leader, so the quorum is not lost");
                 self.attempt = None;
                 return requests.pending.finish(context, number, rejected(reason));

@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use quorate_core::membership::State;
 use quorate_core::sim::{
-    Action, ClientOperation, CrashEffect, Fault, Mode, SLOW_READ_SEEDS, Schedule, Setting, Tally, World, fingerprint,
-    node_name,
+    Action, ClientOperation, CrashEffect, Fault, Mode, RAFT_SETTINGS_SEEDS, SLOW_READ_SEEDS, Schedule, Setting, Tally,
+    World, fingerprint, node_name,
 };
 use quorate_core::view::OutcomeView;
 use quorate_protocol::node;
@@ -222,6 +222,11 @@ fn all_invariants_hold_while_work_waits_for_slow_reads() {
     for mode in [Mode::Safety, Mode::Liveness, Mode::Reconfiguration, Mode::Strong, Mode::Crdt] {
         swarm(mode, SLOW_READ_SEEDS.start..SLOW_READ_SEEDS.start + 4);
     }
+}
+
+#[test]
+fn all_invariants_hold_with_differing_raft_settings() {
+    swarm(Mode::Strong, RAFT_SETTINGS_SEEDS.start..RAFT_SETTINGS_SEEDS.start + 8);
 }
 
 #[test]

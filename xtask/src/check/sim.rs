@@ -27,6 +27,8 @@ const MODES: [(Option<&str>, u64, u64); 5] = [
 ];
 /// The number of `--slow-links` seeds in a sweep. The protocol tests run fixed ones.
 const SLOW_LINK_SEEDS: u64 = 1_000;
+/// The first seed whose nodes have differing Raft settings.
+const RAFT_SETTINGS_SEEDS_FROM: u64 = 6_000_000_000_000;
 /// The first seed whose disks have slow reads.
 const SLOW_READ_SEEDS_FROM: u64 = 7_000_000_000_000;
 /// The first seed with several regions.
@@ -79,7 +81,7 @@ impl Sweep {
             Command::new(binary).args(["sim", "--slow-links", &seeds]).status().context("cannot start quorate sim")?;
         ensure!(status.success(), "a transfer over slow links failed");
         let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
-        for first in [SLOW_READ_SEEDS_FROM, REGION_SEEDS_FROM, FEED_SEEDS_FROM] {
+        for first in [RAFT_SETTINGS_SEEDS_FROM, SLOW_READ_SEEDS_FROM, REGION_SEEDS_FROM, FEED_SEEDS_FROM] {
             let first = format!("--seed={}", first + now.as_secs());
             let modes = MODES.map(|(mode, _, seeds)| (mode, self.seeds.unwrap_or(seeds / 5)));
             run_modes(workspace, binary, Some(&first), modes)?;

@@ -7,6 +7,7 @@ pub(super) mod disk;
 mod evaluator;
 pub(super) mod host;
 mod network;
+pub(super) mod raft_settings;
 pub(super) mod slow_reads;
 
 pub(super) use self::cluster::Cluster;

@@ -18,9 +18,7 @@ use crate::transaction::Revision;
 /// The interval at which the clock is recorded while any key has a TTL, in milliseconds. A restart of all voters loses
 /// the time since the last record. That is less than the following election takes, during which the clock runs.
 const TICK_MS: u64 = 400;
-/// The retention of the history, in milliseconds.
-const HISTORY_MS: u64 = 600_000;
-/// The retention while disks are full. Deleted values free their space only when they leave the history.
+/// The longest retention of the history while disks are full. Deleted values free their space only when they leave the history.
 const SHORT_HISTORY_MS: u64 = 5_000;
 /// The maximum number of unapplied maintenance commands.
 const IN_FLIGHT_MAX: usize = 4;
@@ -111,7 +109,8 @@ impl Maintenance {
     ) -> Result<bool, StorageError> {
         let (now, clock_ms, cluster_version) =
             (context.now(), replica.clock_ms(context.now()), context.cluster_version());
-        let history_ms = if replica.is_short_of_space(context) { SHORT_HISTORY_MS } else { HISTORY_MS };
+        let history_ms = u64::try_from(context.settings.history.as_millis()).unwrap_or(u64::MAX);
+        let history_ms = if replica.is_short_of_space(context) { history_ms.min(SHORT_HISTORY_MS) } else { history_ms };
         let (map, has_capacity) = (replica.state_machine(), self.in_flight.len() < IN_FLIGHT_MAX);
         let from = self.in_flight.back().map_or_else(Bytes::new, |(_, position)| position.clone());
         let reads = |storage: &S| {

@@ -7,7 +7,6 @@
 use alloc::vec::Vec;
 
 use super::Replica;
-use super::log_rows::LOG_BYTES_MAX;
 use super::quota::{ENTRIES_MAX, Effect, transaction_of};
 use crate::cluster_version::ClusterVersion;
 use crate::id::{NodeId, RaftMemberId};
@@ -31,8 +30,7 @@ impl Replica {
         // A leader of an earlier release sends a full follower everything.
         let is_flooded = context.cluster_version() < ClusterVersion::STRONG_BOUNDS && !self.is_leader();
         let least = if is_flooded { FreeSpace::Reserve } else { FreeSpace::Low };
-        // A replica that cannot apply its log cannot compact it either.
-        let is_clogged = self.health.is_stalled() && self.raft.log().bytes() > LOG_BYTES_MAX;
+        let is_clogged = self.health.is_clogged(&self.raft);
         self.raft.set_disk(match free {
             _ if is_clogged || free < least => DiskSpace::Exhausted,
             FreeSpace::Ample => DiskSpace::Free,

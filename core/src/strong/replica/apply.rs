@@ -3,7 +3,6 @@
 use alloc::vec::Vec;
 
 use super::Replica;
-use super::log_rows::LOG_BYTES_MAX;
 use crate::limits;
 use crate::planted::planted;
 use crate::raft::{Entry, Index, LogId};
@@ -84,9 +83,10 @@ impl Replica {
 
     /// Returns the index up to which the log may be compacted.
     fn compaction_point(&self) -> Index {
-        if self.raft.log().bytes() > LOG_BYTES_MAX {
+        let bytes_max = self.raft.settings().log_bytes;
+        if self.raft.log().bytes() > bytes_max {
             // Keep the newest entries: a member that has just installed a snapshot needs them.
-            self.raft.log().start_of_last(LOG_BYTES_MAX / 4 * 3)
+            self.raft.log().start_of_last(bytes_max / 4 * 3)
         } else if self.health.is_corrupt() && !self.raft.is_leader() {
             // The snapshot that repairs this replica may be older than it.
             Index(0)

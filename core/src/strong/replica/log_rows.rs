@@ -13,8 +13,6 @@ use crate::raft::{Entry, Index, Log, LogId, Payload, RaftConfiguration, Term, Un
 use crate::storage::{Batch, PageLimit, Space, Storage, StorageError};
 use crate::strong::state_machine::{decode, encode, successor};
 
-/// The size of the in-memory log above which a lagging follower gets a snapshot instead.
-pub(super) const LOG_BYTES_MAX: usize = 32 * 1_024 * 1_024;
 /// The key prefix of all logs.
 pub(in crate::strong) const LOG: &[u8] = b"strong/log/";
 /// The end of the prefix range: `0` follows `/` in ASCII.

@@ -88,7 +88,7 @@ impl Replica {
             map.state.applied.index > Index(0) && map.state.configuration.node(member_id).is_some();
         Ok(Self {
             group: row.group,
-            raft: Raft::start(now, start, rng, bugs),
+            raft: Raft::start(now, start, context.settings, rng, bugs),
             clock: Clock::new(map.state.clock_ms, now),
             state_machine: map,
             log_rows,

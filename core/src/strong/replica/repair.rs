@@ -17,7 +17,7 @@ use crate::limits;
 use crate::message::StrongMessage;
 use crate::raft::{Index, Raft, Term};
 use crate::sorted::{SortedMap, SortedSet};
-use crate::storage::{PageLimit, Space, Storage, StorageError};
+use crate::storage::{FreeSpace, PageLimit, Space, Storage, StorageError};
 use crate::strong::context::Context;
 use crate::strong::state_machine::{StateMachine, key_of_now, successor};
 use crate::time::Time;
@@ -25,6 +25,8 @@ use crate::transaction::StrongKey;
 
 /// In [`StrongMessage::SnapshotLost`], the snapshot id that stands for the sender's own replica.
 pub(super) const OWN_REPLICA: u64 = 0;
+/// The same, from a replica that reports a full disk only because it cannot apply its log. A snapshot would fit.
+pub(super) const OWN_REPLICA_WITH_SPACE: u64 = u64::MAX;
 /// The interval at which a corrupt replica requests a snapshot.
 const REQUEST_INTERVAL: Duration = Duration::from_millis(300);
 /// A replica counts as corrupt for this long after its last request.
@@ -46,6 +48,8 @@ pub(in crate::strong) struct Health {
     requested_at: Option<Time>,
     /// The replicas that have requested a snapshot, with the time of their last request.
     corrupt_peers: SortedMap<RaftMemberId, Time>,
+    /// Those that have space for it although they report a full disk, with the time at which they last said so.
+    clogged_peers: SortedMap<RaftMemberId, Time>,
     /// The last term in which this member was leader, and since when.
     elected: Option<(Term, Time)>,
     /// The next row of the scrub. `None` means the first row.
@@ -66,6 +70,7 @@ impl Replica {
         let (now, Self { group, raft, health, state_machine: map, .. }) = (context.now(), self);
         health.scrub(context, map)?;
         health.corrupt_peers.retain(|_, at| now.since(*at) < REQUEST_TIMEOUT);
+        health.clogged_peers.retain(|_, at| now.since(*at) < REQUEST_TIMEOUT);
         if raft.is_leader() {
             health.transfer_leadership(now, raft);
         } else if let Some(leader) = leader.filter(|_| health.is_corrupt())
@@ -73,7 +78,11 @@ impl Replica {
         {
             health.requested_at = Some(now);
             let (group, member_id) = (*group, raft.id());
-            context.send(leader, StrongMessage::SnapshotLost { group, seat: member_id, snapshot: OWN_REPLICA });
+            let request = |snapshot| StrongMessage::SnapshotLost { group, seat: member_id, snapshot };
+            if health.is_clogged(raft) && context.storage.free_space() == FreeSpace::Ample {
+                context.send(leader.clone(), request(OWN_REPLICA_WITH_SPACE));
+            }
+            context.send(leader, request(OWN_REPLICA));
         }
         Ok(())
     }
@@ -106,6 +115,11 @@ impl Health {
         self.stalled_until.is_some()
     }
 
+    /// Returns true if the log is too long and cannot be applied, and so cannot be compacted either.
+    pub(super) fn is_clogged(&self, raft: &Raft) -> bool {
+        self.is_stalled() && raft.log().bytes() > raft.settings().log_bytes
+    }
+
     /// Pauses applying, because the next committed entry needs a corrupt row or more free space.
     pub(super) fn stall(&mut self, now: Time) {
         self.stalled_until = Some(now + RETRY_INTERVAL);
@@ -125,6 +139,14 @@ impl Health {
     /// Records another replica's request for a snapshot.
     pub(super) fn note_corrupt_peer(&mut self, now: Time, peer: RaftMemberId) {
         self.corrupt_peers.insert(peer, now);
+    }
+
+    pub(super) fn note_clogged_peer(&mut self, now: Time, peer: RaftMemberId) {
+        self.clogged_peers.insert(peer, now);
+    }
+
+    pub(super) fn is_clogged_peer(&self, peer: RaftMemberId) -> bool {
+        self.clogged_peers.contains_key(&peer)
     }
 
     /// Records that another replica has installed a snapshot.

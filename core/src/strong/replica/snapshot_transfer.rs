@@ -5,7 +5,7 @@ use core::time::Duration;
 
 use super::Replica;
 use super::metadata::{GENERATION_KEY, save_mark};
-use super::repair::{Health, OWN_REPLICA};
+use super::repair::{Health, OWN_REPLICA, OWN_REPLICA_WITH_SPACE};
 use super::snapshot::{Pause, Receiving, Sending, abandoned_after};
 use crate::cluster_version::ClusterVersion;
 use crate::id::{NodeId, RaftMemberId};
@@ -82,7 +82,7 @@ impl Replica {
         };
         // One at a time, since each reads many rows.
         let Some(id) = waiting.into_iter().find(is_due) else { return Ok(()) };
-        let number = context.rng.u64().max(OWN_REPLICA + 1);
+        let number = context.rng.u64().clamp(OWN_REPLICA + 1, OWN_REPLICA_WITH_SPACE - 1);
         self.outgoing_snapshots.entry(id).or_insert_with(|| Sending::new(number, now, bugs));
         self.send_page(context, id, lost)
     }
@@ -101,7 +101,8 @@ impl Replica {
     /// Aborts the snapshots for members whose disks are full, unless the quorum needs them. Returns those members.
     fn pause_full_members(&mut self, now: Time) -> Vec<RaftMemberId> {
         let is_needed = |id| self.raft.needs_full_follower(now) && self.raft.log().configuration().may_vote(id);
-        let full: Vec<RaftMemberId> = self.raft.full_followers().filter(|id| !is_needed(*id)).collect();
+        let full: Vec<RaftMemberId> =
+            self.raft.full_followers().filter(|id| !is_needed(*id) && !self.health.is_clogged_peer(*id)).collect();
         for (id, _) in self.outgoing_snapshots.extract_if(|id, _| full.contains(id)) {
             let duration =
                 self.snapshot_pauses.get(&id).map_or(FULL_PAUSE, |last| (last.duration * 2).min(FULL_PAUSE_MAX));
@@ -167,7 +168,9 @@ impl Replica {
 
     /// Handles a member's report that it has lost a snapshot in progress, or that its own replica is corrupt.
     pub(in crate::strong) fn on_snapshot_lost(&mut self, now: Time, id: RaftMemberId, snapshot: u64) {
-        if snapshot != OWN_REPLICA {
+        if snapshot == OWN_REPLICA_WITH_SPACE {
+            self.health.note_clogged_peer(now, id);
+        } else if snapshot != OWN_REPLICA {
             self.outgoing_snapshots.retain(|to, sending| *to != id || !sending.is(snapshot));
         } else if self.raft.log().configuration().node(id).is_some() {
             self.health.note_corrupt_peer(now, id);

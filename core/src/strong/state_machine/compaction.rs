@@ -16,6 +16,8 @@ use crate::transaction::Revision;
 
 /// The number of revisions that justifies a command to raise the compaction revision.
 const COMPACT_REVISIONS: u64 = 1_000;
+/// The longest time by which fewer revisions outlive their retention, in milliseconds.
+const OVERDUE_MS_MAX: u64 = 5_000;
 /// The maximum bytes of revision rows that one command reads in order to remove them.
 const DROPPED_BYTES_MAX: u32 = 256 * 1_024;
 /// The number of old values after which a command removes no further revision.
@@ -61,7 +63,8 @@ impl StateMachine {
                 || last - revision >= limits::STRONG_HISTORY_MAX
                 || self.progress.history_bytes.saturating_sub(bytes) > bytes_max)
         };
-        let is_overdue = is_old(compaction_revision + 1, history_ms + history_ms / 10, bytes_max)?;
+        let is_overdue =
+            is_old(compaction_revision + 1, history_ms + (history_ms / 10).min(OVERDUE_MS_MAX), bytes_max)?;
         let is_overdue = is_overdue && last - compaction_revision <= limits::STRONG_HISTORY_MAX;
         if !is_overdue && !is_old(compaction_revision + COMPACT_REVISIONS, history_ms, bytes_max)? {
             return Ok(self.state.compaction_revision);

@@ -25,10 +25,8 @@ use crate::transaction::{
 };
 use crate::value::Value;
 
-/// The retention time of the history. No run writes enough to shorten it.
-const HISTORY: Duration = Duration::from_mins(10);
-/// The retention time once a disk has filled up, in milliseconds of the Raft group's clock.
-const SHORT_HISTORY_MS: u64 = 5_000;
+/// The retention time of the history once a disk has filled up, on the Raft group's clock.
+const SHORT_HISTORY: Duration = Duration::from_secs(5);
 /// The number of entries and compacted revisions that pruning keeps, for nodes that lag behind.
 const PRUNING_MARGIN: u64 = 1_000;
 
@@ -55,12 +53,12 @@ impl Log {
     pub(super) fn is_in_history(&self, cluster: &Cluster, checker: &mut Checker, revision: Revision) -> bool {
         let model = &self.model;
         let is_unbroken = || model.maps.range(revision..).map(|(at, _)| at.0).eq(revision.0..=model.revision().0);
-        let is_recent = if checker.tally.faults.contains_key(&Fault::DiskFull) {
-            model.age_ms(revision.next()).is_some_and(|age_ms| age_ms < SHORT_HISTORY_MS)
-        } else {
-            cluster.now < Time::ZERO + HISTORY
-        };
-        let is_early = is_recent || cluster.now < Time::ZERO + HISTORY;
+        // Any node may have led. No run writes enough to shorten the history.
+        let history = cluster.hosts.iter().map(|host| host.raft_settings.history).min().unwrap_or_default();
+        let is_younger = |limit| model.age_ms(revision.next()).is_some_and(|ms| Duration::from_millis(ms) < limit);
+        let is_early = cluster.now < Time::ZERO + history || is_younger(history);
+        let was_full = checker.tally.faults.contains_key(&Fault::DiskFull);
+        let is_recent = !was_full || is_younger(SHORT_HISTORY.min(history));
         revision >= model.compaction_revision
             || is_early && is_unbroken() && !checker.excuses.excuse_strong(&[(Exemption::ShortHistory, !is_recent)])
     }

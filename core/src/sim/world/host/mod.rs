@@ -26,7 +26,7 @@ use crate::membership::Member;
 use crate::message::{Envelope, Message};
 use crate::node::{self, Node};
 use crate::planted::RegionBug;
-use crate::raft::{Entry, Index};
+use crate::raft::{Entry, Index, RaftSettings};
 use crate::rng::Rng;
 use crate::shard::{self, Request, Shard};
 use crate::storage::{MemoryStore, Seq, Space};
@@ -119,6 +119,7 @@ struct RequiredVersions {
 #[derive(Clone, Debug)]
 pub(crate) struct Host {
     has_slow_reads: bool,
+    pub(crate) raft_settings: RaftSettings,
     pub(crate) node: NodeId,
     pub(crate) state: ProcessState,
     /// The number of processes started here. Events for an earlier process are dropped.
@@ -206,6 +207,7 @@ impl Host {
             boot: 0,
             has_slow_reads: super::slow_reads::SLOW_READ_SEEDS.contains(&setting.seed)
                 || is_mixed && setting.seed % 4 == 3,
+            raft_settings: super::raft_settings::draw(setting.seed, stream("raft settings")),
             since: Time::ZERO,
             paused: false,
             slow_by: Duration::ZERO,
@@ -335,7 +337,8 @@ impl Host {
         let mut strong = self.config.strong_keys.then(|| {
             let (node_id, config) = (self.node.clone(), self.config.clone());
             let start = strong::Start { node: node_id, actor: node.actor(), boot: node.boot(), config };
-            Box::new(Strong::start(now, start, disk(), self.rng.fork()).expect("a readable disk with intact rows"))
+            let strong = Strong::start_with(now, start, self.raft_settings, disk(), self.rng.fork());
+            Box::new(strong.expect("a readable disk with intact rows"))
         });
         if self.has_slow_reads {
             for shard in &mut shards {
