@@ -1,4 +1,5 @@
-# Builds the archives and Debian packages of a tag, and keeps them as artefacts of the run.
+# Scans the container image of a tag. If that passes, builds the archives and Debian packages, and keeps them as
+# artefacts of the run.
 name: Release
 
 on:
@@ -10,7 +11,27 @@ permissions:
   contents: read
 
 jobs:
+  scan:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 90
+    container:
+      image: rust:1.95-bookworm
+      options: --init
+    steps:
+      - uses: actions/checkout@v4
+      - uses: actions/setup-node@v4
+        with:
+          node-version: 20
+      # Provides Trivy.
+      - uses: mamba-org/setup-micromamba@v2
+        with:
+          init-shell: none
+          generate-run-shell: false
+      - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
+      - run: cargo xtask scan
+
   archive:
+    needs: scan
     strategy:
       fail-fast: false
       matrix:

@@ -4,6 +4,7 @@
 
 mod archive;
 mod root;
+pub(crate) mod scan;
 
 use std::env::consts::ARCH;
 use std::fs;
@@ -40,7 +41,7 @@ const LABELS: [(&str, &str); 3] = [
     ("org.opencontainers.image.licenses", "MIT OR Apache-2.0"),
 ];
 
-#[derive(Args)]
+#[derive(Args, Default)]
 pub(crate) struct Options {
     /// Use an unoptimised server without the web UI, which builds in minutes
     #[arg(long)]

@@ -44,6 +44,8 @@ pub(crate) enum Task {
     Release(sim::Sweep),
     /// Build a container image that podman, docker and skopeo can load
     Image(image::Options),
+    /// Build the container image, and check its dependencies for known vulnerabilities; needs the internet
+    Scan(image::scan::Options),
     /// Test the Kubernetes manifests without a cluster: first starts, scaling, an upgrade, lost volumes
     Kubernetes(kubernetes::Options),
 }
@@ -67,6 +69,7 @@ pub(crate) fn run(workspace: &Workspace, progress: &mut Progress, task: Task) ->
         Task::Release(sweep) => return release::run(workspace, progress, &sweep),
         Task::Kubernetes(options) => kubernetes::run(workspace, progress, &options),
         Task::Image(options) => image::run(workspace, progress, &options),
+        Task::Scan(options) => image::scan::run(workspace, progress, &options),
     }?;
     Ok(ExitCode::SUCCESS)
 }

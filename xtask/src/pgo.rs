@@ -27,8 +27,8 @@ pub(crate) fn server_for(workspace: &Workspace, progress: &mut Progress, target:
     tools::ensure_llvm_tools(progress)?;
     let directory = workspace.target().join("trained");
     let counts = directory.join("counts");
-    let instrumented = progress.part("server, instrumented for PGO", |_| {
-        build(workspace, target, &directory, &page, &format!("-Cprofile-generate={}", counts.display()))
+    let instrumented = progress.part("server, instrumented for PGO", |progress| {
+        build(workspace, progress, target, &directory, &page, &format!("-Cprofile-generate={}", counts.display()))
     })?;
     let mut hasher = DefaultHasher::new();
     fs::read(&instrumented).with_context(|| format!("cannot read {}", instrumented.display()))?.hash(&mut hasher);
@@ -44,8 +44,8 @@ pub(crate) fn server_for(workspace: &Workspace, progress: &mut Progress, target:
             command::run(merge.arg("merge").arg("--output").arg(&profile).arg(&counts))
         })?;
     }
-    progress.part("server, optimised with PGO", |_| {
-        build(workspace, target, &directory, &page, &format!("-Cprofile-use={}", profile.display()))
+    progress.part("server, optimised with PGO", |progress| {
+        build(workspace, progress, target, &directory, &page, &format!("-Cprofile-use={}", profile.display()))
     })
 }
 
@@ -58,8 +58,15 @@ fn simulate(binary: &Path) -> Result<()> {
 }
 
 /// Builds the server with these compiler flags. An explicit target keeps the flags from applying to build scripts.
-fn build(workspace: &Workspace, target: &str, directory: &Path, page: &Path, flags: &str) -> Result<PathBuf> {
-    let mut cargo = workspace.cargo();
+fn build(
+    workspace: &Workspace,
+    progress: &mut Progress,
+    target: &str,
+    directory: &Path,
+    page: &Path,
+    flags: &str,
+) -> Result<PathBuf> {
+    let mut cargo = tools::cargo_auditable(workspace, progress)?;
     cargo.args(["build", "--release", "--package=quorate", "--bin=quorate", "--target", target]);
     cargo.env("CARGO_TARGET_DIR", directory).env("RUSTFLAGS", flags).env("QUORATE_PAGE_DIRECTORY", page);
     command::run(&mut cargo)?;

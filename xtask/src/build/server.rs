@@ -73,7 +73,7 @@ pub(crate) fn fast(workspace: &Workspace, progress: &mut Progress) -> Result<Pat
 /// Builds a statically linked development server, for trial images.
 pub(crate) fn static_for_dev(workspace: &Workspace, progress: &mut Progress) -> Result<PathBuf> {
     let target = tools::ensure_musl_target(progress)?;
-    let mut cargo = workspace.cargo();
+    let mut cargo = tools::cargo_auditable(workspace, progress)?;
     cargo.args(["build", "--package=quorate", "--bin=quorate", "--target", &target]).args(DEV_FEATURES);
     progress.part("server, statically linked", |_| command::run(&mut cargo))?;
     Ok(workspace.target().join(target).join("debug/quorate"))

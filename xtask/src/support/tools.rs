@@ -55,15 +55,8 @@ impl Tool<'_> {
         let root = workspace.target().join("tools").join(self.name);
         let find =
             || on_path(self.name).into_iter().chain([root.join("bin").join(self.name)]).find(|file| self.fits(file));
-        if find().is_none()
-            && let Some(micromamba) = on_path("micromamba")
-        {
-            directory::remove(&root)?;
-            let mut create = Command::new(micromamba);
-            create.args(["create", "--yes", "--quiet", "--override-channels", "--channel=conda-forge", "--prefix"]);
-            if let Err(error) = command::run(create.arg(&root).arg(format!("{}={}", self.name, self.version))) {
-                progress.log(&format!("{error:#}"));
-            }
+        if find().is_none() {
+            install_from_conda(progress, &root, &format!("{}={}", self.name, self.version))?;
         }
         if find().is_none() {
             self.compile(workspace, progress, &root)?;
@@ -92,6 +85,41 @@ impl Tool<'_> {
             String::from_utf8_lossy(&output.stdout).split_whitespace().any(|word| word == self.version)
         })
     }
+}
+
+/// Finds a program on the `PATH`, or else installs it below `target/tools` from conda-forge, if that is possible.
+pub(crate) fn from_conda(workspace: &Workspace, progress: &mut Progress, name: &str) -> Result<Option<PathBuf>> {
+    let root = workspace.target().join("tools").join(name);
+    let find = || on_path(name).or_else(|| Some(root.join("bin").join(name)).filter(|file| file.is_file()));
+    if find().is_none() {
+        install_from_conda(progress, &root, name)?;
+    }
+    Ok(find())
+}
+
+/// Does nothing without micromamba, and only logs a failure.
+fn install_from_conda(progress: &Progress, root: &Path, package: &str) -> Result<()> {
+    let Some(micromamba) = on_path("micromamba") else { return Ok(()) };
+    directory::remove(root)?;
+    let mut create = Command::new(micromamba);
+    create.args(["create", "--yes", "--quiet", "--override-channels", "--channel=conda-forge", "--prefix"]);
+    if let Err(error) = command::run(create.arg(root).arg(package)) {
+        progress.log(&format!("{error:#}"));
+    }
+    Ok(())
+}
+
+/// Returns a Cargo command that embeds the list of dependencies in the binaries that it builds.
+pub(crate) fn cargo_auditable(workspace: &Workspace, progress: &mut Progress) -> Result<Command> {
+    // It cannot report its version, which `Tool::ensure` needs.
+    let tool = Tool { name: "cargo-auditable", version: "0.7.7", whole: true };
+    let root = workspace.target().join("tools").join(format!("{}-{}", tool.name, tool.version));
+    if !root.join("bin").join(tool.name).is_file() {
+        tool.compile(workspace, progress, &root)?;
+    }
+    let mut cargo = workspace.cargo();
+    cargo.env("PATH", path_with(&root.join("bin"))?).arg("auditable");
+    Ok(cargo)
 }
 
 /// Finds a working, recent enough `wasm-opt`, on the `PATH` or in the npm packages of the browser tests.
