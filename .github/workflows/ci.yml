@@ -22,7 +22,7 @@ jobs:
       - uses: actions/setup-node@v4
         with:
           node-version: 20
-      # Provides cargo-deny and Trunk, which would otherwise be compiled.
+      # Provides Consul and etcd; also cargo-deny and Trunk, which would otherwise be compiled.
       - uses: mamba-org/setup-micromamba@v2
         with:
           init-shell: none

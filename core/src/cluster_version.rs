@@ -44,8 +44,10 @@ impl ClusterVersion {
     pub const REGIONS: Self = Self(16);
     /// The layout can enable the change feed, for which stores keep a log.
     pub const FEED: Self = Self(17);
+    /// On-disk stores can compress rows.
+    pub const COMPRESSION: Self = Self(18);
     /// The highest version that this release supports.
-    pub const NEWEST: Self = Self::FEED;
+    pub const NEWEST: Self = Self::COMPRESSION;
 
     /// Creates a cluster version from its number.
     #[must_use]

@@ -436,3 +436,14 @@ tests:
       - expr: count by (alertname) (ALERTS{alertstate="firing"})
         eval_time: 12m
         exp_samples: [{ labels: '{alertname="QuorateManySiblings"}', value: 1 }]
+
+  - name: hourly backups stop after the one at 1h
+    interval: 2m
+    input_series:
+      - { series: 'quorate_backup_last_success_timestamp_seconds{instance="a"}', values: "0x29 3600x80" }
+      - { series: 'quorate_backup_interval_seconds{instance="a"}', values: "3600x110" }
+    promql_expr_test:
+      - { expr: ALERTS, eval_time: 3h, exp_samples: [] }
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 3h30m
+        exp_samples: [{ labels: '{alertname="QuorateBackupTooOld"}', value: 1 }]

@@ -326,3 +326,13 @@ groups:
             storage_failed: a disk is full or corrupt. not_ready: the Raft group is not bootstrapped, or an upgrade is
             not finished.
           manual: docs/api.md#errors
+
+      - alert: QuorateBackupTooOld
+        expr: time() - quorate_backup_last_success_timestamp_seconds > 2 * quorate_backup_interval_seconds
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: "The newest complete backup at {{ $labels.instance }} is more than two intervals old"
+          description: >-
+            The scheduled backup has stopped, or its runs fail or are incomplete. Its standard error has the cause.
+          manual: docs/backups.md#scheduled-backups

@@ -8,6 +8,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { buffer } from "node:stream/consumers";
 import { after, before, test } from "node:test";
+import { SignJWT, exportJWK, generateKeyPair } from "jose";
 import { serveCluster, until } from "./cluster.mjs";
 import { assertAccessible } from "./dashboard.mjs";
 import { launch, open } from "./harness.mjs";
@@ -46,6 +47,14 @@ async function createCertificates() {
   ca = await readFile(file("ca.pem"));
 }
 
+/** Replaces the key set with a new key, and returns a token that it has signed. */
+async function issue(alg) {
+  const { publicKey, privateKey } = await generateKeyPair(alg);
+  await writeFile(file("keys"), JSON.stringify({ keys: [await exportJWK(publicKey)] }));
+  const claims = new SignJWT({ quorate_role: "write" }).setIssuer("id").setAudience("quorate").setSubject(alg);
+  return claims.setExpirationTime("1h").setProtectedHeader({ alg }).sign(privateKey);
+}
+
 async function enter(token) {
   await until("the token field has the focus", () => page.evaluate(() => document.activeElement.id === "token"));
   await page.locator("#token").fill(token);
@@ -63,7 +72,9 @@ before(async () => {
   await createCertificates();
   await writeTokens(Object.values(TOKENS));
   const tls = ["--tls-cert", file("node.pem"), "--tls-key", file("node.key"), "--tls-ca", file("ca.pem")];
-  const flags = [...tls, "--tokens-file", file("tokens"), "--replication-factor", "2"];
+  await issue("ES256");
+  const jwt = ["--jwt-keys-file", file("keys"), "--jwt-issuer", "id", "--jwt-audience", "quorate"];
+  const flags = [...tls, ...jwt, "--tokens-file", file("tokens"), "--replication-factor", "2"];
   cluster = await serveCluster(2, flags, { scheme: "https", send: fetchAsAdmin });
   browser = await launch();
   ({ page, problems } = await open(browser, { viewport: { width: 1366, height: 650 }, ignoreHTTPSErrors: true }));
@@ -154,6 +165,19 @@ test("a revoked token ends the session, and says so", async () => {
   await shows("#token-error", "revoked");
   assert.ok(!(await storage()).includes("-token-"));
   await until("the title says so", async () => /Sign in/.test(await page.title()));
+});
+
+test("a JWT signs in until its key is removed", async () => {
+  for (const alg of ["RS256", "ES256", "EdDSA"]) {
+    const token = await issue(alg);
+    const whoami = () => page.request.get(`${cluster.nodes[0].address}/api/v1/whoami`, { headers: { authorization: `Bearer ${token}` } });
+    await until("the key is loaded", async () => (await whoami()).ok());
+    await enter(token);
+    await shows(".user", `${alg} (write)`);
+    await page.locator('.dashboard[data-state="connected"]').waitFor();
+    await writeFile(file("keys"), '{"keys": []}');
+    await shows("#token-error", "revoked");
+  }
 });
 
 test("the session fails over to another node, and no URL ever holds a token", async () => {

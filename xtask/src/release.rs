@@ -19,18 +19,19 @@ use crate::build::page::{self, Quality};
 use crate::build::server;
 use crate::check::sim::Sweep;
 use crate::check::{browser, lint, trunk};
-use crate::pgo;
 use crate::support::progress::{Outcome, Progress};
 use crate::support::workspace::Workspace;
 use crate::support::{command, directory, tools};
+use crate::{image, pgo};
 
 /// Repository files that are shipped with the binary.
-const FILES: [&str; 7] = [
+const FILES: [&str; 8] = [
     "CHANGELOG.md",
     "LICENSE-APACHE",
     "LICENSE-MIT",
     "README.md",
     "deploy/quorate.toml",
+    "deploy/systemd/quorate-backup.service",
     "deploy/systemd/quorate.service",
     "deploy/systemd/quorate.sysusers",
 ];
@@ -50,6 +51,7 @@ pub(crate) fn archives(workspace: &Workspace, progress: &mut Progress) -> Result
 pub(crate) fn run(workspace: &Workspace, progress: &mut Progress, sweep: &Sweep) -> Result<ExitCode> {
     if let Some(binary) = build_and_pack(workspace, progress)? {
         progress.check("advisories", |progress| lint::advisories(workspace, progress));
+        progress.check("scan", |progress| image::scan::check(workspace, progress));
         progress.check("trunk", |progress| trunk::check_release(workspace, progress));
         progress.check("budgets", |progress| browser::budgets(workspace, progress).map(|()| Outcome::Passed));
         progress.check("sweep", |_| sweep.run(workspace, &binary));

@@ -8,6 +8,8 @@ const KEY_BYTES_MAX: usize = 1_024;
 const TOKEN_BYTES_MIN: usize = 16;
 /// Longest token, in bytes.
 const TOKEN_BYTES_MAX: usize = 512;
+/// Longest JSON Web Token, in bytes.
+const JWT_BYTES_MAX: usize = 8 * 1_024;
 
 /// Validates a key.
 ///
@@ -25,11 +27,12 @@ pub fn check_key(key: &str) -> Result<(), String> {
 /// # Errors
 /// A description of the valid format.
 pub fn check_token(token: &str) -> Result<(), String> {
-    let fits = (TOKEN_BYTES_MIN..=TOKEN_BYTES_MAX).contains(&token.len());
+    let bytes_max = if token.matches('.').count() == 2 { JWT_BYTES_MAX } else { TOKEN_BYTES_MAX };
+    let fits = (TOKEN_BYTES_MIN..=bytes_max).contains(&token.len());
     if fits && token.bytes().all(|byte| byte.is_ascii_graphic()) {
         return Ok(());
     }
-    Err(format!("a token is {TOKEN_BYTES_MIN} to {TOKEN_BYTES_MAX} visible ASCII characters without spaces"))
+    Err(format!("a token is {TOKEN_BYTES_MIN} to {bytes_max} visible ASCII characters without spaces"))
 }
 
 /// Returns the position of a key on the ring: the first four bytes of its SHA-256.

@@ -2,6 +2,7 @@
 //! failed command, 2 for a usage error and 3 for a change of unknown outcome.
 //! Commands may use [`crate::server`], which never uses them.
 
+mod audit;
 mod backup;
 pub mod bench;
 pub(crate) mod commands;
@@ -132,6 +133,9 @@ enum Command {
     /// The source needs `quorate layout apply --feed-retention`. Keys with the prefix that the source lacks are deleted
     /// from the target. The mirror resumes from its state file, and waits while either cluster is unavailable.
     Mirror(Box<backup::mirror::MirrorArguments>),
+    /// Check an audit log.
+    #[command(subcommand)]
+    Audit(audit::AuditCommand),
     #[command(flatten)]
     Client(ClientCommand),
 }
@@ -191,6 +195,9 @@ pub fn run() -> ExitCode {
         },
         Command::Changes(arguments) => run_client(true, commands::changes::run(arguments, &mut Stdout)),
         Command::Mirror(arguments) => run_client(false, backup::mirror::run(*arguments, &mut Stdout)),
+        Command::Audit(command) => {
+            audit::run(&command, &mut Stdout).map_or_else(|error| fail(&error, 1), |()| ExitCode::SUCCESS)
+        }
         Command::Client(command) => run_client(command.is_listing(), commands::run(command, &mut Stdout)),
     }
 }

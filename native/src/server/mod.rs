@@ -12,6 +12,7 @@ mod memory;
 mod number_map;
 pub mod observability;
 pub mod operations;
+mod outbound;
 pub mod page;
 pub mod peer;
 pub mod process;
@@ -22,3 +23,8 @@ pub mod serve;
 pub mod storage;
 #[cfg(any(test, fuzzing))]
 pub mod untrusted;
+
+/// Locks a mutex. Poisoning is ignored, because a panic ends the process.
+fn locked<T>(mutex: &std::sync::Mutex<T>) -> std::sync::MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(std::sync::PoisonError::into_inner)
+}

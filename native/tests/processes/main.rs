@@ -6,6 +6,7 @@ mod cli;
 mod cluster;
 mod docs;
 mod eventual;
+mod integrations;
 mod observability;
 mod redis;
 mod regions;

@@ -28,8 +28,12 @@ impl Prompt {
     const fn error(self) -> &'static str {
         match self {
             Self::Required | Self::Checking => "",
-            Self::Rejected => "The node does not know this token. Check it against the node’s tokens file.",
-            Self::Revoked => "The node no longer accepts your token: it was revoked or replaced. Sign in again.",
+            Self::Rejected => {
+                "The node does not know this token. Check it against the node’s tokens file, or get a new JWT."
+            }
+            Self::Revoked => {
+                "The node no longer accepts your token: it has expired, or was revoked or replaced. Sign in again."
+            }
             Self::Unreachable => "The node is not responding, so the token has not been checked. Retrying …",
         }
     }

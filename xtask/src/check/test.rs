@@ -5,6 +5,7 @@
 //! CI.
 
 use std::env;
+use std::ffi::OsString;
 use std::fs;
 use std::path::PathBuf;
 use std::process::{Command, ExitCode};
@@ -106,7 +107,7 @@ pub(crate) fn run(workspace: &Workspace, progress: &mut Progress, options: &Opti
         let wanted: &[Step] = if options.quick { &[Step::Protocol] } else { &FOR_EACH_CHANGE };
         wanted.iter().for_each(|step| step.check(workspace, progress));
         if options.quick {
-            progress.check("cluster", |progress| process_tests(workspace, progress, &QUICK_PROCESS_TESTS));
+            progress.check("cluster", |progress| process_tests(workspace, progress, &QUICK_PROCESS_TESTS, Vec::new()));
         }
         for step in Step::value_variants().iter().filter(|step| !wanted.contains(step)) {
             let name = if *step == Step::Cluster { "most of cluster".into() } else { step.name() };
@@ -271,13 +272,35 @@ fn cluster(workspace: &Workspace, progress: &mut Progress) -> Result<Outcome> {
     if !packages.is_empty() {
         tools::install_from_debian(progress, &packages)?;
     }
-    process_tests(workspace, progress, &[])
+    let variables = counterparts(workspace, progress)?;
+    process_tests(workspace, progress, &[], variables)
+}
+
+/// Installs the real counterparts of the integrations where possible, and returns the variables that lead to them.
+fn counterparts(workspace: &Workspace, progress: &mut Progress) -> Result<Vec<(&'static str, OsString)>> {
+    let mut path: Vec<_> = env::split_paths(&env::var_os("PATH").unwrap_or_default()).collect();
+    for program in ["consul", "etcd"] {
+        path.extend(tools::from_conda(workspace, progress, program)?.and_then(|file| Some(file.parent()?.to_owned())));
+    }
+    let mut modules = Vec::new();
+    for (name, version) in [("pyjwt[crypto]", "2.15.1"), ("opentelemetry-proto", "1.46.2")] {
+        match tools::python_package(workspace, progress, name, version) {
+            Ok(directory) => modules.push(directory),
+            Err(error) => progress.log(&format!("{error:#}")),
+        }
+    }
+    Ok(vec![("PATH", env::join_paths(path)?), ("PYTHONPATH", env::join_paths(modules)?)])
 }
 
 /// Runs the process tests whose names contain one of the filters, or all of them.
-fn process_tests(workspace: &Workspace, progress: &mut Progress, filters: &[&str]) -> Result<Outcome> {
+fn process_tests(
+    workspace: &Workspace,
+    progress: &mut Progress,
+    filters: &[&str],
+    variables: Vec<(&str, OsString)>,
+) -> Result<Outcome> {
     let mut tests = workspace.cargo();
-    tests.arg("test").args(TEST_PACKAGES).args(PROCESSES);
+    tests.arg("test").args(TEST_PACKAGES).args(PROCESSES).envs(variables);
     // Nodes mostly wait for each other, so one test per core would leave the CPUs half idle.
     tests.arg("--").args(filters).arg(format!("--test-threads={}", 2 * thread::available_parallelism()?.get()));
     // The test harness hides the output of a test that passes, so one that cannot run reports itself in this file.

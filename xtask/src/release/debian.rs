@@ -14,8 +14,9 @@ use crate::support::workspace::Workspace;
 use crate::support::{command, directory};
 
 /// Repository files and their paths in the package. Those below `etc` are conffiles, which the operator may edit.
-const FILES: [(&str, &str); 7] = [
+const FILES: [(&str, &str); 8] = [
     ("deploy/systemd/quorate.service", "usr/lib/systemd/system/quorate.service"),
+    ("deploy/systemd/quorate-backup.service", "usr/lib/systemd/system/quorate-backup.service"),
     ("deploy/systemd/quorate.sysusers", "usr/lib/sysusers.d/quorate.conf"),
     ("deploy/quorate.toml", "etc/quorate/quorate.toml"),
     ("deploy/logrotate/quorate", "etc/logrotate.d/quorate"),

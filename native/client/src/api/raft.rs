@@ -96,3 +96,39 @@ pub struct StrongAdvanceResponse {
     /// The new revision.
     pub revision: u64,
 }
+
+/// The response of `GET /api/v1/strong/status`, with the fields that [`StrongStatusResponse`] lacks.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema), schemars(rename = "StrongStatusResponse"))]
+#[non_exhaustive]
+pub struct StrongStatusDetails {
+    /// The state of the Raft group.
+    #[serde(flatten)]
+    pub status: StrongStatusResponse,
+    /// This node's settings. Absent in the responses of earlier releases.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub settings: Option<StrongSettings>,
+}
+
+impl StrongStatusDetails {
+    /// Adds a node's settings to its status.
+    #[must_use]
+    pub const fn new(status: StrongStatusResponse, settings: StrongSettings) -> Self {
+        Self { status, settings: Some(settings) }
+    }
+}
+
+/// A node's settings for Raft and for the history of the strong keys.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[non_exhaustive]
+pub struct StrongSettings {
+    /// The interval between a leader's heartbeats, in milliseconds.
+    pub heartbeat_ms: u64,
+    /// The minimum election timeout, in milliseconds.
+    pub election_timeout_ms: u64,
+    /// The size of the log beyond which lagging followers get a snapshot, in bytes.
+    pub log_bytes: u64,
+    /// The time for which old revisions stay readable, in seconds.
+    pub history_s: u64,
+}

@@ -69,8 +69,8 @@ impl fmt::Display for Gap {
             }
             Self::LaterStrongKeys { from, reason } => write!(
                 f,
-                "not one snapshot: {} are of a later revision, because the backup outlasted the history of \
-                 ten minutes, 1,000,000 changes or 256 MiB; set TMPDIR to a directory with enough free space, or split \
+                "not one snapshot: {} are of a later revision, because the backup outlasted the history \
+                 (--strong-history, 1,000,000 changes or 256 MiB); set TMPDIR to a directory with enough free space, or split \
                  the backup with --prefix: {reason}",
                 strong(from)
             ),

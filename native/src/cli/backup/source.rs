@@ -12,8 +12,8 @@ use crate::text;
 const COMPRESSED: [(&[u8], &str); 4] =
     [(b"\x28\xb5\x2f\xfd", "zstd"), (b"\xfd7zX", "xz"), (b"BZh", "bzip2"), (b"\x04\x22\x4d\x18", "lz4")];
 
-/// Opens a backup; `-` is standard input.
-pub(super) fn open(path: &Path) -> io::Result<Box<dyn BufRead + Send>> {
+/// Opens a file; `-` is standard input.
+pub(in crate::cli) fn open(path: &Path) -> io::Result<Box<dyn BufRead + Send>> {
     let mut input: Box<dyn Read + Send> =
         if path == Path::new("-") { Box::new(io::stdin()) } else { Box::new(File::open(path)?) };
     let mut start = Vec::new();

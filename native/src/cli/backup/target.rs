@@ -79,10 +79,21 @@ impl Target {
         }
         sync(&file)?;
         temporary.persist(&path)?;
-        // A directory that may be written but not read cannot be opened.
-        File::open(directory_of(&path)).map_or(Ok(()), |directory| sync(&directory))?;
+        sync_directory_of(&path)?;
         Ok(suffix.map(|_| path))
     }
+}
+
+/// Makes a file durable, and then its new name.
+pub(super) fn persist(file: BufWriter<File>, from: &Path, to: &Path) -> io::Result<()> {
+    sync(&file.into_inner().map_err(io::IntoInnerError::into_error)?)?;
+    fs::rename(from, to)?;
+    sync_directory_of(to)
+}
+
+fn sync_directory_of(path: &Path) -> io::Result<()> {
+    // A directory that may be written but not read cannot be opened.
+    File::open(directory_of(path)).map_or(Ok(()), |directory| sync(&directory))
 }
 
 impl Write for Target {

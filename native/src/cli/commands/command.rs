@@ -136,6 +136,9 @@ pub enum ClientCommand {
         /// Only keys with this prefix
         #[arg(long, value_name = "P", default_value = "", hide_default_value = true)]
         prefix: String,
+        /// The interval and the retention.
+        #[command(flatten)]
+        schedule: backup::Schedule,
         /// Connection options.
         #[command(flatten)]
         client: ClientArguments,
@@ -225,7 +228,10 @@ pub async fn run(command: ClientCommand, out: &mut impl io::Write) -> Result<(),
             list::keys(&client, &prefix, range, out).await?;
         }
         ClientCommand::Backup { file, verify: true, client, .. } => backup::verify(&file, client.json, out)?,
-        ClientCommand::Backup { file, prefix, client, .. } => backup::save(&client, &prefix, &file, out).await?,
+        ClientCommand::Backup { file, prefix, schedule, client, .. } => match schedule.every {
+            Some(every) => backup::schedule(&client, &prefix, &file, (every, schedule.keep), out).await?,
+            None => backup::save(&client, &prefix, &file, out).await?,
+        },
         ClientCommand::Restore { file, replace, keep_revision, client } => {
             backup::restore(&client, &file, replace, keep_revision, out).await?;
         }

@@ -4,14 +4,16 @@
 use std::net::IpAddr;
 use std::path::PathBuf;
 
+use clap::builder::NonEmptyStringValueParser;
 use clap::{Args, ValueEnum};
 use quorate_core::config::{Placement, Strategy};
-use quorate_core::id::{ClusterName, NodeId, Region, Zone};
+use quorate_core::id::{ClusterName, EventName, NodeId, Region, Zone};
 
 use super::units::{
-    DiscoveryService, Durability, DurationSetting, Endpoint, Origin, Size, Timeout, parse_bool, parse_endpoint,
-    parse_ip, parse_strategy, parse_tag,
+    Durability, DurationSetting, Endpoint, Origin, Size, Timeout, parse_bool, parse_endpoint, parse_ip, parse_ratio,
+    parse_strategy, parse_tag,
 };
+use super::urls::{DiscoveryService, HttpUrl, parse_query_handler};
 
 /// The storage engine.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
@@ -46,6 +48,16 @@ pub enum PeerCompression {
     All,
     /// None.
     Off,
+}
+
+/// The compression of stored rows.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ValueEnum)]
+pub enum StorageCompression {
+    /// Rows are stored as they are.
+    #[default]
+    None,
+    /// LZ4, for each row by itself.
+    Lz4,
 }
 
 /// The format of log lines.
@@ -92,9 +104,16 @@ pub struct Options {
     /// directory, or bootstraps a new one
     #[arg(long, alias = "seed-nodes", value_name = "HOST:PORT,..", value_delimiter = ',', value_parser = parse_endpoint)]
     pub seed_node: Option<Vec<Endpoint>>,
-    /// DNS name that resolves to the members of the cluster; looked up on every attempt to join
-    #[arg(long, value_name = "dns://NAME:PORT")]
+    /// Where to look up the members of the cluster on every attempt to join: dns://NAME:PORT, or a registry in which
+    /// nodes register themselves, consul://HOST:PORT/NAME or etcd://HOST:PORT/NAME
+    #[arg(long, value_name = "URL")]
     pub discovery_service: Option<DiscoveryService>,
+    /// File with the registry's credentials: an ACL token for Consul; USER:PASSWORD or a token for etcd
+    #[arg(long, value_name = "FILE")]
+    pub discovery_token_file: Option<PathBuf>,
+    /// Certificate authority of the registry (PEM); enables HTTPS for it
+    #[arg(long, value_name = "FILE")]
+    pub discovery_tls_ca: Option<PathBuf>,
     /// Nodes that bootstrap the cluster together; the same list on every node. Only the first one bootstraps, once all
     /// the others have asked to join and none belongs to a cluster [default: a node that finds no peer bootstraps a
     /// cluster]
@@ -163,6 +182,19 @@ pub struct Options {
     #[arg(value_parser = parse_bool)]
     #[arg(long, value_name = "BOOL", num_args = 0..=1, default_missing_value = "true", require_equals = true)]
     pub stay_when_left: Option<bool>,
+    /// Interval between the heartbeats of the Raft leader, 10ms to 5s [default: 100ms]
+    #[arg(long, value_name = "DURATION")]
+    pub raft_heartbeat_interval: Option<DurationSetting>,
+    /// Time without a heartbeat after which a voter starts an election, two heartbeat intervals to 10s; each wait is up
+    /// to twice as long [default: 500ms]
+    #[arg(long, value_name = "DURATION")]
+    pub raft_election_timeout: Option<DurationSetting>,
+    /// Size of the Raft log beyond which lagging followers get a snapshot, 1MiB to 1GiB [default: 32MiB]
+    #[arg(long, value_name = "SIZE")]
+    pub raft_log_size: Option<Size>,
+    /// Time for which old revisions of strong keys can be read and watched, 1s to 7d [default: 10m]
+    #[arg(long, value_name = "DURATION")]
+    pub strong_history: Option<DurationSetting>,
     /// Maximum hints per shard for one unreachable node. Beyond that, writes rely on other nodes, and anti-entropy
     /// repairs what was not stored [default: 100000]
     #[arg(long, value_name = "COUNT", value_parser = clap::value_parser!(u32).range(1..))]
@@ -175,6 +207,13 @@ pub struct Options {
     /// Storage engine [default: lsm]
     #[arg(long, value_enum, ignore_case = true)]
     pub storage: Option<StorageKind>,
+    /// Compression of stored rows of 512 bytes or more; can be changed on existing data [default: none]
+    #[arg(long, value_enum, ignore_case = true)]
+    pub storage_compression: Option<StorageCompression>,
+    /// Compress JSON responses of 1KiB or more with gzip, for clients that accept it
+    #[arg(value_parser = parse_bool)]
+    #[arg(long, value_name = "BOOL", num_args = 0..=1, default_missing_value = "true", require_equals = true)]
+    pub response_compression: Option<bool>,
     /// Memory for caching stored data, at least 16MiB [default: 1/16 of the machine's or container's memory, at most 1GiB]
     #[arg(long, value_name = "SIZE")]
     pub cache_size: Option<Size>,
@@ -201,6 +240,16 @@ pub struct Options {
     /// change
     #[arg(long, value_name = "FILE")]
     pub tokens_file: Option<PathBuf>,
+    /// JSON Web Key Set with the public keys of a token issuer, whose JWTs clients may then send. Requires
+    /// --jwt-issuer, --jwt-audience and --tokens-file. Reloaded on change
+    #[arg(long, value_name = "FILE")]
+    pub jwt_keys_file: Option<PathBuf>,
+    /// Value that the iss claim of a JWT must have
+    #[arg(long, value_name = "TEXT", value_parser = NonEmptyStringValueParser::new())]
+    pub jwt_issuer: Option<String>,
+    /// Value that the aud claim of a JWT must have or contain
+    #[arg(long, value_name = "TEXT", value_parser = NonEmptyStringValueParser::new())]
+    pub jwt_audience: Option<String>,
     /// File with the shared secret that nodes need to join and communicate; the same on every node
     #[arg(long, value_name = "FILE")]
     pub peer_secret_file: Option<PathBuf>,
@@ -224,6 +273,19 @@ pub struct Options {
     /// File for the audit log: one JSON line for each change and admin action through this node [default: none]
     #[arg(long, value_name = "FILE")]
     pub audit_log: Option<PathBuf>,
+    /// Link the lines of the audit log by their SHA-256, for `quorate audit verify`
+    #[arg(value_parser = parse_bool)]
+    #[arg(long, value_name = "BOOL", num_args = 0..=1, default_missing_value = "true", require_equals = true)]
+    pub audit_chain: Option<bool>,
+    /// OpenTelemetry collector; traces are posted to URL/v1/traces as protobuf [default: none]
+    #[arg(long, value_name = "URL")]
+    pub otlp_endpoint: Option<HttpUrl>,
+    /// Share of the requests without a traceparent header that are traced, 0 to 1 [default: 0.01]
+    #[arg(long, value_name = "RATIO", value_parser = parse_ratio)]
+    pub trace_sample_ratio: Option<f64>,
+    /// Application to which the payload of the query NAME is posted; its JSON body is this node's response. Repeatable
+    #[arg(long, value_name = "NAME=URL", value_parser = parse_query_handler)]
+    pub query_handler: Option<Vec<(EventName, HttpUrl)>>,
 }
 
 impl Options {
@@ -236,6 +298,7 @@ impl Options {
             ("data-dir", self.data_dir.is_some(), in_memory),
             ("durability", self.durability.is_some(), in_memory),
             ("cache-size", self.cache_size.is_some(), in_memory),
+            ("storage-compression", self.storage_compression.is_some(), in_memory),
             ("peer-secret-file", self.peer_secret_file.is_some(), standalone),
             ("peer-compression", self.peer_compression.is_some(), standalone),
             ("initial-nodes", self.initial_nodes.is_some(), (unseeded, "without --seed-node or --discovery-service")),
@@ -273,5 +336,7 @@ every_option! {
     probe_interval, probe_timeout, suspicion_multiplier, evict_after, stay_when_left, durability, storage, shards,
     hints_max, max_value_size, client_memory, tls_cert, tls_key, tls_ca, tokens_file, peer_secret_file, insecure,
     allow_origin, dashboard_write, log_format, log_file, audit_log, redis_port, redis_eventual_port, cache_size,
-    redis_standby_offset, region, peer_compression,
+    redis_standby_offset, region, peer_compression, discovery_token_file, discovery_tls_ca, raft_heartbeat_interval,
+    raft_election_timeout, raft_log_size, strong_history, storage_compression, response_compression, jwt_keys_file,
+    jwt_issuer, jwt_audience, audit_chain, otlp_endpoint, trace_sample_ratio, query_handler,
 }

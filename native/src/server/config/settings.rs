@@ -11,11 +11,14 @@ use quorate_core::config::{ClusterConfig, Config, ConfigError, Repair, Replicati
 use quorate_core::id::{Address, NodeId, Region};
 use quorate_core::limits;
 use quorate_core::membership::Member;
+use quorate_core::raft::{RaftSettings, RaftSettingsError};
 
 use super::CacheSize;
-use super::options::{LogFormat, Options, PeerCompression, StorageKind};
+use super::integrations::Integrations;
+use super::options::{LogFormat, Options, PeerCompression, StorageCompression, StorageKind};
 use super::pages::PageRights;
-use super::units::{DiscoveryService, Durability, Origin, Timeout};
+use super::units::{Durability, DurationSetting, Origin, Timeout};
+use super::urls::DiscoveryService;
 use crate::server::limits::{CLIENT_MEMORY_DEFAULT, CLIENT_MEMORY_MIN, Shares};
 use crate::server::process::memory;
 
@@ -50,7 +53,7 @@ pub struct Settings {
     pub data_dir: PathBuf,
     /// The seed nodes to join through, excluding this node.
     pub seeds: Vec<Address>,
-    /// The DNS name for discovering more seeds. It is also listed in `seeds`.
+    /// The service for discovering more seeds. It is also listed in `seeds`.
     pub discovery: Option<DiscoveryService>,
     /// Nodes that bootstrap the cluster together. If empty, a node that finds no peer bootstraps one.
     pub initial_nodes: Vec<NodeId>,
@@ -62,6 +65,10 @@ pub struct Settings {
     pub peer_compression: PeerCompression,
     /// The storage engine.
     pub storage: StorageKind,
+    /// The compression of stored rows.
+    pub storage_compression: StorageCompression,
+    /// True if JSON responses are compressed.
+    pub response_compression: bool,
     /// The point at which a write is acknowledged.
     pub durability: Durability,
     /// The memory for the store's caches.
@@ -84,6 +91,9 @@ pub struct Settings {
     pub log_file: Option<PathBuf>,
     /// The file of the audit log, if there is one.
     pub audit_log: Option<PathBuf>,
+    /// The settings of Raft and of the history of the strong keys.
+    pub raft: RaftSettings,
+    pub(crate) integrations: Integrations,
     /// The configuration of the core.
     pub core: Config,
 }
@@ -163,6 +173,12 @@ pub enum SettingsError {
     /// A Redis port is also given for something else.
     #[error("--redis-port and --redis-eventual-port each need a port of their own, but {0} is given twice")]
     SharedPort(u16),
+    /// A setting of Raft is out of range.
+    #[error("{0} is out of range: {1}")]
+    Raft(&'static str, RaftSettingsError),
+    /// A setting for another system is invalid.
+    #[error("{0}")]
+    Integration(String),
 }
 
 impl Settings {
@@ -202,6 +218,10 @@ impl Settings {
             data_dir: options.data_dir.clone().unwrap_or_else(|| PathBuf::from("data").join(node_id.as_str())),
             peer_compression: options.peer_compression.unwrap_or_default(),
             storage: options.storage.unwrap_or(StorageKind::Lsm),
+            storage_compression: options.storage_compression.unwrap_or_default(),
+            response_compression: options.response_compression.unwrap_or(false),
+            raft: raft_settings(&options)?,
+            integrations: Integrations::new(&options, discovery.as_ref()).map_err(SettingsError::Integration)?,
             durability: options.durability.unwrap_or(Durability::Sync),
             shards: options.shards.unwrap_or_else(|| u8::try_from(cores().div_ceil(2)).expect("at most 32")),
             cache_size: cache_size(&options)?,
@@ -244,6 +264,24 @@ fn check_redis_ports(options: &Options, http_port: u16) -> Result<(), SettingsEr
     shared.map_or(Ok(()), |port| Err(SettingsError::SharedPort(port)))
 }
 
+fn raft_settings(options: &Options) -> Result<RaftSettings, SettingsError> {
+    let mut raft = RaftSettings::default();
+    let or = |given: Option<DurationSetting>, default| given.map_or(default, |duration| duration.0);
+    raft.heartbeat_interval = or(options.raft_heartbeat_interval, raft.heartbeat_interval);
+    raft.election_timeout = or(options.raft_election_timeout, raft.election_timeout);
+    raft.history = or(options.strong_history, raft.history);
+    raft.log_bytes = options.raft_log_size.map_or(raft.log_bytes, |size| size.0);
+    raft.validate().map(|()| raft).map_err(|error| {
+        let flag = match error {
+            RaftSettingsError::HeartbeatInterval(_) => "--raft-heartbeat-interval",
+            RaftSettingsError::ElectionTimeout(_) => "--raft-election-timeout",
+            RaftSettingsError::LogBytes(_) => "--raft-log-size",
+            _ => "--strong-history",
+        };
+        SettingsError::Raft(flag, error)
+    })
+}
+
 fn client_memory(options: &Options) -> Result<usize, SettingsError> {
     let bytes = options.client_memory.map_or(CLIENT_MEMORY_DEFAULT, |size| size.0);
     if bytes < CLIENT_MEMORY_MIN { Err(SettingsError::ClientMemory(bytes)) } else { Ok(bytes) }
@@ -277,7 +315,8 @@ fn tls_files(options: &Options, gossip: bool) -> Result<Option<TlsFiles>, Settin
     if gossip && tls_ca.is_none() {
         return Err(SettingsError::TlsIncomplete("--tls-ca"));
     }
-    let service = discovery_service.and_then(|service| Origin::of(true, service.address())).map(|origin| origin.host);
+    let service =
+        discovery_service.and_then(|service| Origin::of(true, service.dns_address()?)).map(|origin| origin.host);
     Ok(Some(TlsFiles { certificate, key, authority: tls_ca, service }))
 }
 
@@ -378,7 +417,7 @@ fn is_of_this_machine(ip: IpAddr) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use super::super::units::{DurationSetting, Endpoint, Size};
+    use super::super::units::{Endpoint, Size};
     use super::*;
     use std::time::Duration;
 

@@ -15,8 +15,8 @@ use crate::text;
 /// Flags whose values are lists of items without spaces.
 const LISTS: [&str; 4] = ["seed-node", "seed-nodes", "initial-nodes", "allow-origin"];
 
-/// A flag that is repeated for each value. Its values may contain commas, except in an environment variable.
-const TAG: &str = "tag";
+/// Flags that are repeated for each value. Their values may contain commas, except in an environment variable.
+const REPEATED: [&str; 2] = ["tag", "query-handler"];
 
 /// Variables accepted without the prefix, as in similar stores: the name, its flag, and a prefix for the value. If two
 /// set the same flag, the later one wins.
@@ -105,8 +105,11 @@ pub fn from_environment(variables: impl IntoIterator<Item = (String, String)>) -
             && names.contains(&flag)
         {
             // A variable can be set only once.
-            let values: Vec<_> =
-                if flag == TAG { value.split(',').map(Into::into).collect() } else { vec![value.clone()] };
+            let values: Vec<_> = if REPEATED.contains(&&*flag) {
+                value.split(',').map(Into::into).collect()
+            } else {
+                vec![value.clone()]
+            };
             prefixed = parse_all(&flag, &values).map_err(error)?.or(prefixed);
         }
     }

@@ -37,10 +37,6 @@ pub struct Size(pub usize);
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Endpoint(pub Address);
 
-/// The DNS name of a discovery service and the port of its members: `dns://NAME:PORT`.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct DiscoveryService(Address);
-
 /// The origin of a web page: scheme, host and port (RFC 6454).
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Origin {
@@ -71,7 +67,10 @@ pub enum UnitError {
     #[error("{}", EndpointError)]
     Endpoint,
     /// Not a discovery service.
-    #[error("a discovery service is dns://NAME:PORT, for example dns://quorate.default.svc.cluster.local:8080")]
+    #[error(
+        "a discovery service is dns://NAME:PORT, consul://HOST:PORT/NAME or etcd://HOST:PORT/NAME, with a NAME of A-Z \
+         a-z 0-9 . _ -, for example consul://127.0.0.1:8500/quorate"
+    )]
     Discovery,
     /// Not an origin.
     #[error(
@@ -226,21 +225,10 @@ pub(super) fn parse_bool(text: &str) -> Result<bool, String> {
     }
 }
 
-impl DiscoveryService {
-    /// Returns the name and port, which serve as the seed for all discovered members.
-    #[must_use]
-    pub const fn address(&self) -> &Address {
-        &self.0
-    }
-}
-
-impl FromStr for DiscoveryService {
-    type Err = UnitError;
-
-    fn from_str(text: &str) -> Result<Self, UnitError> {
-        let name = text.strip_prefix("dns://").ok_or(UnitError::Discovery)?;
-        name.parse().map(|Endpoint(address)| Self(address)).map_err(|_| UnitError::Discovery)
-    }
+/// Parses a number from 0 to 1.
+pub(super) fn parse_ratio(text: &str) -> Result<f64, String> {
+    let ratio = text.parse().ok().filter(|ratio| (0.0..=1.0).contains(ratio));
+    ratio.ok_or_else(|| "expected a number from 0 to 1, for example 0.01 for one in a hundred".into())
 }
 
 /// Splits `NAME=VALUE`.
@@ -268,6 +256,7 @@ pub(crate) fn parse_strategy(text: &str) -> Result<(String, Strategy), UnitError
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::server::config::DiscoveryService;
 
     #[test]
     fn sizes_have_binary_units_or_none() {

@@ -5,8 +5,9 @@
 use std::collections::BTreeSet;
 
 use quorate_core::id::NodeId;
-use quorate_core::message::{Envelope, Message, NodeMessage};
+use quorate_core::message::Envelope;
 
+use super::join_request;
 use crate::server::config::Settings;
 
 /// One node's view of the initial nodes that bootstrap a cluster.
@@ -35,7 +36,7 @@ impl InitialNodes {
 
     /// Observes an incoming message. A join request shows whether its sender belongs to a cluster.
     pub(crate) fn observe(&mut self, from: &NodeId, envelope: &Envelope) {
-        if !is_join_request(envelope) || *from == self.me || !self.names.contains(from) {
+        if join_request(envelope).is_none() || *from == self.me || !self.names.contains(from) {
             return;
         }
         if envelope.cluster.is_none() {
@@ -47,7 +48,7 @@ impl InitialNodes {
 
     /// Returns whether this node should bootstrap the cluster instead of sending `envelope` to a seed.
     pub(crate) fn should_bootstrap(&mut self, envelope: &Envelope) -> bool {
-        if envelope.cluster.is_some() || !is_join_request(envelope) {
+        if envelope.cluster.is_some() || join_request(envelope).is_none() {
             return false;
         }
         self.log_awaited();
@@ -69,16 +70,12 @@ impl InitialNodes {
     }
 }
 
-const fn is_join_request(envelope: &Envelope) -> bool {
-    matches!(envelope.message, Message::Node(NodeMessage::Join(_)))
-}
-
 #[cfg(test)]
 mod tests {
     use quorate_core::config::{ClusterConfig, Config};
     use quorate_core::id::{ActorId, Address, ClusterId};
     use quorate_core::membership::{Member, State};
-    use quorate_core::message::JoinRequest;
+    use quorate_core::message::{JoinRequest, Message, NodeMessage};
 
     use super::*;
 

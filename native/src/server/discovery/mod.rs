@@ -1,8 +1,10 @@
 //! Peer discovery: resolves a seed to node addresses. A seed may be a DNS name, such as that of a Kubernetes headless
 //! service. Each attempt to contact it resolves the name again and contacts every address. The core decides the rest:
-//! it bootstraps a cluster if a node reaches only itself.
+//! it bootstraps a cluster if a node reaches only itself. A seed may also be a registry; see `lookup`.
 
 mod initial_nodes;
+mod lookup;
+mod registry;
 
 use std::mem::take;
 use std::net::SocketAddr;
@@ -10,11 +12,14 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 
 use quorate_core::id::{Address, NodeId};
-use quorate_core::message::Envelope;
+use quorate_core::membership::Membership;
+use quorate_core::message::{Envelope, JoinRequest, Message, NodeMessage};
 use tokio::net::lookup_host;
 use tokio::runtime::Handle;
 
 use self::initial_nodes::InitialNodes;
+use self::lookup::Lookup;
+pub(crate) use self::registry::Registry;
 use crate::server::config::{DiscoveryService, Settings, is_self};
 
 /// The maximum number of messages that wait for a DNS query. The oldest is dropped first.
@@ -27,6 +32,7 @@ type Reach = Box<dyn Fn(Address) + Send>;
 pub(crate) struct Discovery {
     service: Option<DiscoveryService>,
     initial_nodes: Option<InitialNodes>,
+    registry: Option<Lookup>,
     advertise: Address,
     listen: SocketAddr,
     runtime: Handle,
@@ -42,6 +48,7 @@ impl Discovery {
         Self {
             service: settings.discovery.clone(),
             initial_nodes: InitialNodes::new(settings),
+            registry: Lookup::new(settings),
             advertise: settings.advertise.clone(),
             listen: settings.listen,
             runtime: Handle::current(),
@@ -50,21 +57,33 @@ impl Discovery {
         }
     }
 
-    /// Observes an incoming message.
-    pub(crate) fn observe(&mut self, from: &NodeId, envelope: &Envelope) {
+    /// Observes an incoming message. Returns false if the core must not get it.
+    pub(crate) fn admit(&mut self, from: &NodeId, envelope: &Envelope) -> bool {
         if let Some(initial_nodes) = &mut self.initial_nodes {
             initial_nodes.observe(from, envelope);
         }
+        self.registry.as_ref().zip(join_request(envelope)).is_none_or(|(registry, join)| registry.admit(envelope, join))
     }
 
-    /// Resolves the seed `address` and calls `reach` for each node behind it, immediately or after a DNS query.
+    /// Starts the lookup in the registry that the last step needs, if any.
+    pub(crate) fn look_up(&mut self, membership: &Membership) {
+        self.registry.iter_mut().for_each(|registry| registry.start(&self.runtime, membership));
+    }
+
+    /// Resolves the seed `address` and calls `reach` for each node behind it, immediately or after a lookup.
     pub(crate) fn resolve(&mut self, address: Address, envelope: &Envelope, reach: impl Fn(Address) + Send + 'static) {
         if self.initial_nodes.as_mut().is_some_and(|initial_nodes| initial_nodes.should_bootstrap(envelope)) {
+            self.registry.iter().for_each(Lookup::allow_bootstrap);
             reach(self.advertise.clone());
-        } else if self.service.as_ref().is_some_and(|service| *service.address() == address) {
-            self.query_dns(address, Box::new(reach));
-        } else {
+        } else if self.service.as_ref().is_none_or(|service| *service.address() != address) {
             reach(address);
+        } else if let Some(registry) = &mut self.registry {
+            // No polls: a stale entry may lead to another cluster, which would then count as a foreign seed.
+            if let Some(join) = join_request(envelope) {
+                registry.queue(join, Box::new(reach));
+            }
+        } else {
+            self.query_dns(address, Box::new(reach));
         }
     }
 
@@ -102,6 +121,10 @@ impl Discovery {
     }
 }
 
+fn join_request(envelope: &Envelope) -> Option<&JoinRequest> {
+    if let Message::Node(NodeMessage::Join(join)) = &envelope.message { Some(join) } else { None }
+}
+
 /// Returns the resolved addresses other than this node's. If there are none and this node may bootstrap alone, returns
 /// its own address: the core bootstraps a cluster when a node reaches itself.
 fn to_reach(
@@ -129,6 +152,7 @@ mod tests {
         let discovery = Discovery {
             service: None,
             initial_nodes: None,
+            registry: None,
             advertise: "127.0.0.1:1".parse().expect("valid"),
             listen: "127.0.0.1:1".parse().expect("valid"),
             runtime: Handle::current(),

@@ -264,7 +264,7 @@ pub(crate) const ROUTES: &[Route] = &[
         "Get the status of the Raft group: its leader, its members and their replication lag.",
     )
     .with(&[NODE, TIMEOUT])
-    .returns::<api::StrongStatusResponse>(),
+    .returns::<api::StrongStatusDetails>(),
     reads(
         "/api/v1/strong/log",
         Access::Read,

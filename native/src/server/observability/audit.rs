@@ -3,23 +3,29 @@
 
 use std::net::SocketAddr;
 use std::path::Path;
-use std::sync::Arc;
-use std::time::SystemTime;
+use std::sync::{Arc, Mutex};
+use std::time::{Duration, SystemTime};
 
 use quorate_core::id::NodeId;
 use serde::ser::SerializeMap as _;
 use serde::{Serialize, Serializer};
 use serde_json::{Map, Value};
 
+use super::audit_chain::{Chain, Link};
 use super::logging::{self, LogFile, LogFileError, Unwritten};
+use crate::server::locked;
 use crate::server::process::reload::{self, Reloads};
 use crate::server::security::tokens::Token;
+
+/// The interval at which the main log records the end of the chain.
+const RECORD_INTERVAL: Duration = Duration::from_mins(1);
 
 /// The audit log of a node.
 #[derive(Clone, Debug)]
 pub(crate) struct AuditLog {
     file: Arc<LogFile>,
     node: NodeId,
+    chain: Option<Arc<Mutex<Chain>>>,
 }
 
 impl AuditLog {
@@ -28,7 +34,29 @@ impl AuditLog {
         let file = logging::open_private(path)?;
         reloads.add(file.clone());
         tokio::spawn(reload::follow(Arc::downgrade(&file)));
-        Ok(Self { file, node })
+        Ok(Self { file, node, chain: None })
+    }
+
+    /// Links all further lines by their hashes, and records the newest in the main log every minute.
+    pub(crate) fn chained(self, path: &Path) -> Result<Self, String> {
+        let failed = |error| format!("--audit-chain cannot be used for the audit log {}: {error}", path.display());
+        let log = Self { chain: Some(Arc::new(Mutex::new(Chain::resume(path).map_err(failed)?))), ..self };
+        let recorder = log.clone();
+        tokio::spawn(async move {
+            loop {
+                recorder.record_hash();
+                tokio::time::sleep(RECORD_INTERVAL).await;
+            }
+        });
+        Ok(log)
+    }
+
+    /// Records the hash of the newest line in the main log.
+    pub(crate) fn record_hash(&self) {
+        let next = self.chain.as_ref().map(|chain| locked(chain).next.clone());
+        if let Some(Link { previous, number }) = next.filter(|next| next.number > 1) {
+            tracing::info!("the audit chain ends at seq {} with the hash {previous}", number - 1);
+        }
     }
 
     pub(crate) fn unwritten(&self) -> Unwritten {
@@ -40,6 +68,12 @@ impl AuditLog {
         let time = humantime::format_rfc3339_millis(SystemTime::now()).to_string();
         let line = Line { time, node: &self.node, entry };
         let mut text = serde_json::to_vec(&line).expect("all keys of the line are strings");
+        if let Some(chain) = &self.chain {
+            // Held while the line is written, so that the file has the order of the chain.
+            let mut chain = locked(chain);
+            self.file.write(&chain.append(&text));
+            return chain.save();
+        }
         text.push(b'\n');
         self.file.write(&text);
     }

@@ -110,6 +110,7 @@ pub struct Metrics {
     strong_requests: IntCounterVec,
     strong_durations: HistogramVec,
     pub(crate) redis: RedisMeters,
+    pub(crate) spans_dropped: IntCounter,
     /// Metrics that are sampled at scrape time.
     pub(crate) looked_up: LookedUp,
 }
@@ -259,6 +260,8 @@ impl Metrics {
                 "HTTP responses sent by this node.",
                 &["method", "path", "status"],
             ),
+            spans_dropped: names
+                .counter("spans_dropped_total", "Spans that the trace collector did not accept in time, or at all."),
             requests,
             durations,
             corrupt_reads,

@@ -129,8 +129,8 @@ fn shard(event: &Event) {
 pub(crate) struct RequestName {
     /// The request id, which is the same on all nodes.
     pub(crate) id: TraceId,
-    /// The request's span in a distributed trace, if the client sent one. Only the node that received the request has
-    /// it.
+    /// The request's span in a distributed trace, if the client sent one or the request is sampled. Only the node that
+    /// received the request has it.
     pub(crate) span: Option<Span>,
 }
 
@@ -141,6 +141,8 @@ pub(crate) struct Span {
     pub(crate) trace: WholeTraceId,
     /// The span id.
     pub(crate) id: TraceId,
+    pub(crate) parent: Option<TraceId>,
+    pub(crate) is_sampled: bool,
 }
 
 /// The id of a distributed trace: 32 hexadecimal digits.

@@ -11,10 +11,10 @@ use quorate_core::layout::{ChangeError, LayoutId};
 use quorate_core::node::{BroadcastSendError, Input, JoinError, Node, Output};
 use quorate_core::storage::Seq;
 use quorate_core::time::Time;
-use tokio::sync::{broadcast, oneshot};
+use tokio::sync::{oneshot, watch};
 
-use super::ReceivedEvent;
 use super::announcements::Announcements;
+use super::applications::{Applications, IncomingQuery};
 use super::callers::respond;
 use super::cluster_ids::ClusterIds;
 use super::event_sink::EventSink;
@@ -31,8 +31,6 @@ use crate::server::storage::Store;
 
 /// The retry interval when a state machine's queue is full.
 const RETRY_INTERVAL: Duration = Duration::from_millis(5);
-/// The payload with which a node responds to user queries.
-const QUERY_RESPONSE: &[u8] = b"null";
 
 pub(super) struct ControlMachine {
     node: Node<Store>,
@@ -47,8 +45,7 @@ pub(super) struct ControlMachine {
     starting_queries: HashMap<Token, oneshot::Sender<Result<QueryResult, BroadcastSendError>>>,
     /// The callers waiting for the responses to a query.
     queries: HashMap<QueryId, oneshot::Sender<Result<QueryResult, BroadcastSendError>>>,
-    /// The channel to subscribers of user events.
-    events: broadcast::Sender<ReceivedEvent>,
+    applications: Applications,
     next_token: u64,
     /// The cluster whose ID and member key have been passed to the transport.
     cluster: Option<ClusterId>,
@@ -60,8 +57,8 @@ pub(super) struct ControlMachine {
     witness: EventSink,
     /// Notified once the shutdown announcement is durable and has been sent.
     stopping: Option<oneshot::Sender<()>>,
-    /// Notified once the node has left the cluster permanently.
-    left: Option<oneshot::Sender<()>>,
+    /// Set once the node has left the cluster permanently.
+    left: watch::Sender<bool>,
 }
 
 impl ControlMachine {
@@ -70,13 +67,13 @@ impl ControlMachine {
         peers: Peers<Inbox>,
         discovery: Discovery,
         announcements: Announcements,
-        events: broadcast::Sender<ReceivedEvent>,
+        applications: Applications,
         witness: EventSink,
-        left: oneshot::Sender<()>,
+        left: watch::Sender<bool>,
     ) -> Self {
         let trace = trace::Membership::new(node.id().clone());
         let (introductions, layout_requests, fired, starting_queries, queries) = Default::default();
-        let (next_token, stopping, left) = (0, None, Some(left));
+        let (next_token, stopping) = (0, None);
         let mut machine = Self {
             store: node.storage().clone(),
             node,
@@ -89,7 +86,7 @@ impl ControlMachine {
             fired,
             starting_queries,
             queries,
-            events,
+            applications,
             next_token,
             cluster: None,
             layout: LayoutId::default(),
@@ -120,7 +117,6 @@ impl ControlMachine {
 
     fn step_with(&mut self, now: Time, step: impl FnOnce(&mut Node<Store>) -> Outputs<'_, Output>) -> Due {
         let mut due = Due::default();
-        let mut queries = Vec::new();
         for output in step(&mut self.node) {
             match output {
                 Output::Send { to, envelope } => self.outbox.add(to, &envelope),
@@ -147,14 +143,15 @@ impl ControlMachine {
                     (None, Ok(_)) => {}
                 },
                 Output::Heard(Notification::Event { event, is_late }) => {
-                    // There may be no subscribers.
-                    let _ = self.events.send(ReceivedEvent { event: event.into(), is_late });
+                    self.applications.deliver_event(event, is_late)
                 }
-                Output::Heard(Notification::Question { from, id, .. }) => queries.push((from, id)),
+                Output::Heard(Notification::Question { from, id, name, payload, timeout }) => {
+                    self.applications.deliver_query(IncomingQuery { from, id, name, payload, timeout });
+                }
                 Output::Heard(Notification::Answers(result)) => respond(self.queries.remove(&result.id), Ok(result)),
-                // This node's responses to queries are short, and no caller waits for their outcome.
+                // A response fails only if its query is over.
                 Output::Answered { .. } => {}
-                Output::Left => respond(self.left.take(), ()),
+                Output::Left => _ = self.left.send_replace(true),
                 Output::Failed(error) => die(&error),
                 Output::Event(event) => {
                     self.trace.log(&event);
@@ -162,13 +159,8 @@ impl ControlMachine {
                 }
             }
         }
+        self.discovery.look_up(self.node.membership());
         self.share_cluster();
-        for (requester, id) in queries {
-            // There is no application to handle the query, so the response only confirms receipt.
-            let token = self.new_token();
-            let payload = Bytes::from_static(QUERY_RESPONSE);
-            due.add(self.step(now, Input::Answer { token, asker: requester, id, payload }));
-        }
         if !self.announcements.deliver() {
             let soon = now + RETRY_INTERVAL;
             due.wake = Some(due.wake.map_or(soon, |at| at.min(soon)));
@@ -204,7 +196,9 @@ impl Machine for ControlMachine {
     fn on_input(&mut self, now: Time, input: ControlInput) -> Due {
         match input {
             ControlInput::Message { from, envelope } => {
-                self.discovery.observe(&from, &envelope);
+                if !self.discovery.admit(&from, &envelope) {
+                    return Due::default();
+                }
                 self.step(now, Input::Message { from, envelope: *envelope })
             }
             ControlInput::PeerVersion { node, address, cluster_version } => {
@@ -248,6 +242,10 @@ impl Machine for ControlMachine {
                 let token = self.new_token();
                 self.starting_queries.insert(token, outcome);
                 self.step(now, Input::Ask { token, asked: starting_queries })
+            }
+            ControlInput::Respond { to, id, payload } => {
+                let token = self.new_token();
+                self.step(now, Input::Answer { token, asker: to, id, payload })
             }
             ControlInput::Stop { notify } => {
                 let due = self.step(now, Input::Stop);

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use quorate_core::broadcast::{EventTimestamp, QueryRequest, QueryResult};
+use quorate_core::broadcast::{EventTimestamp, QueryId, QueryRequest, QueryResult};
 use quorate_core::cluster_version::ClusterVersion;
 use quorate_core::id::{Address, EventName, NodeId};
 use quorate_core::layout::{ChangeError, ChangeSet, LayoutId};
@@ -18,6 +18,7 @@ use tokio::sync::oneshot;
 use super::arrival::Arrival;
 use super::callers::{Caller, ReplyBudget, TimedReply};
 use super::machine::Inspection;
+use crate::server::observability::spans::Recording;
 use crate::server::storage::Store;
 
 pub(super) type PageSender = oneshot::Sender<Result<ListPage, ListError>>;
@@ -51,6 +52,8 @@ pub(super) enum ControlInput {
     Fire { name: EventName, payload: Bytes, outcome: oneshot::Sender<Result<EventTimestamp, BroadcastSendError>> },
     /// A user query to members. `outcome` receives their responses.
     Query { request: QueryRequest, outcome: oneshot::Sender<Result<QueryResult, BroadcastSendError>> },
+    /// The response of an application to a query from `to`.
+    Respond { to: NodeId, id: QueryId, payload: Bytes },
     /// A graceful shutdown. `notify` fires once the announcement has reached the transport.
     Stop { notify: oneshot::Sender<()> },
     /// An inspection of the state machine.
@@ -64,13 +67,19 @@ pub(super) enum ShardInput {
     /// Messages from a peer.
     Messages(Arrival),
     /// A client request.
-    Request { request: Request, regions: Regions, caller: Caller },
+    Request { request: Request, regions: Regions, caller: Caller, recording: Option<Recording> },
     /// Concurrent client requests. `replies` receives all their replies, in request order.
-    Batch { requests: Vec<Request>, regions: Regions, budget: ReplyBudget, replies: oneshot::Sender<Vec<TimedReply>> },
+    Batch {
+        requests: Vec<Request>,
+        regions: Regions,
+        budget: ReplyBudget,
+        replies: oneshot::Sender<Vec<TimedReply>>,
+        recording: Option<Recording>,
+    },
     /// A client request for a page of keys.
-    List { request: ListRequest, page: PageSender },
+    List { request: ListRequest, page: PageSender, recording: Option<Recording> },
     /// A request of a sorted listing.
-    ListSorted { request: SortedRequest, page: PageSender },
+    ListSorted { request: SortedRequest, page: PageSender, recording: Option<Recording> },
     /// An event from the control plane.
     Control(ShardEvent),
     /// An inspection of the state machine.
@@ -86,7 +95,7 @@ pub(super) enum StrongInput {
     /// Messages from a peer.
     Messages(Arrival),
     /// A client request.
-    Request { request: StrongRequest, reply: oneshot::Sender<StrongReply> },
+    Request { request: StrongRequest, reply: oneshot::Sender<StrongReply>, recording: Option<Recording> },
     /// An event from the control plane.
     Control(ShardEvent),
     /// The results of evaluations.

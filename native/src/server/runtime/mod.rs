@@ -3,6 +3,7 @@
 //! decisions.
 
 mod announcements;
+mod applications;
 mod arrival;
 mod callers;
 mod clock;
@@ -17,6 +18,7 @@ mod interval;
 mod liveness;
 mod machine;
 mod outbox;
+mod peer_spans;
 mod replication;
 pub(crate) mod restart;
 mod shard;
@@ -27,8 +29,8 @@ mod wake;
 mod workers;
 
 use std::io;
+use std::sync::Arc;
 use std::sync::atomic::Ordering;
-use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, SystemTime};
 
 use axum::body::Body;
@@ -54,10 +56,11 @@ use quorate_core::time::Time;
 use quorate_core::transaction::{Execution, Snapshot, StrongError, StrongReply, StrongRequest};
 use quorate_core::view::RaftMemberView;
 use quorate_redis::Task;
-use tokio::sync::{broadcast, mpsc, oneshot};
+use tokio::sync::{broadcast, mpsc, oneshot, watch as shared};
 use tokio::time::timeout;
 
 use self::announcements::Announcements;
+use self::applications::Applications;
 use self::callers::Caller;
 pub(crate) use self::callers::{ReplyBudget, TimedReply};
 use self::clock::Clock;
@@ -80,6 +83,7 @@ use crate::server::config::Settings;
 use crate::server::discovery::Discovery;
 use crate::server::memory::Account;
 use crate::server::observability::metrics::Metrics;
+use crate::server::observability::spans::{self, Tracer};
 use crate::server::observability::watch::{Place, Viewer, Watch};
 use crate::server::peer::{self, Lane, PeerIdentity, Peers, Secret};
 use crate::server::security::tls::TlsClient;
@@ -126,6 +130,7 @@ pub struct ReceivedEvent {
 pub struct Runtime {
     pub(crate) cluster_ids: cluster_ids::ClusterIds,
     pub(crate) replication: replication::SharedReplication,
+    pub(crate) tracer: Option<Tracer>,
     clock: Clock,
     store: Store,
     peers: Peers<Inbox>,
@@ -137,8 +142,8 @@ pub struct Runtime {
     pulses: Vec<Pulse>,
     /// The channel to subscribers of user events.
     events: broadcast::Sender<ReceivedEvent>,
-    /// Fires once the node has left its cluster permanently. Taken by the first waiter.
-    left: Mutex<Option<oneshot::Receiver<()>>>,
+    /// True once the node has left its cluster permanently.
+    left: shared::Receiver<bool>,
     /// True if the process keeps running after the node has left.
     stays_when_left: bool,
     watch: Watch,
@@ -190,25 +195,27 @@ impl Runtime {
         let machine =
             StrongMachine::new(loaded.strong, outbox, control.clone(), evaluators.clone(), event_sink.clone());
         pulses.extend(machine::spawn("strong".into(), clock, store.clone(), machine, strong_inputs)?);
-        let (left_sender, left) = oneshot::channel();
+        let (left_sender, left) = shared::channel(false);
         let (events, _) = broadcast::channel(EVENTS_WAITING_MAX);
         let discovery = Discovery::new(settings);
+        let applications = Applications::new(settings, events.clone(), control.downgrade());
         let announcements = Announcements::new(shards.clone(), strong.clone());
         let machine = ControlMachine::new(
             loaded.node,
             peers.clone(),
             discovery,
             announcements,
-            events.clone(),
+            applications,
             event_sink,
             left_sender,
         );
         let (cluster_ids, replication) = (machine.cluster_ids.clone(), machine.replication.clone());
         pulses.extend(machine::spawn("control".into(), clock, store.clone(), machine, control_inputs)?);
-        let (left, interval) = (Mutex::new(Some(left)), Interval::start(store.clone())?);
+        let interval = Interval::start(store.clone())?;
         Ok(Arc::new(Self {
             cluster_ids,
             replication,
+            tracer: Tracer::start(settings, metrics),
             clock,
             store,
             peers,
@@ -244,7 +251,8 @@ impl Runtime {
         let (reply, receiver) = oneshot::channel();
         let caller =
             Caller { reply, account, read: (request.kind() == OperationKind::Get).then(|| request.key.clone()) };
-        shard.try_send(ShardInput::Request { request, regions, caller }).map_err(|_| RequestError::Overloaded)?;
+        let input = ShardInput::Request { request, regions, caller, recording: spans::current() };
+        shard.try_send(input).map_err(|_| RequestError::Overloaded)?;
         receiver.await.map_or_else(|_| Err(self.unknown_outcome()), |reply| *reply)
     }
 
@@ -265,9 +273,9 @@ impl Runtime {
         }
         let dispatch = |(shard, (indices, requests)): (&mpsc::Sender<ShardInput>, (Vec<usize>, Vec<Request>))| {
             let (replies, receiver) = oneshot::channel();
-            let budget = budget.clone();
-            let sent =
-                requests.is_empty() || shard.try_send(ShardInput::Batch { requests, regions, budget, replies }).is_ok();
+            let (budget, recording) = (budget.clone(), spans::current());
+            let sent = requests.is_empty()
+                || shard.try_send(ShardInput::Batch { requests, regions, budget, replies, recording }).is_ok();
             (indices, sent, receiver)
         };
         let dispatched: Vec<_> = self.shards.iter().zip(parts).map(dispatch).collect();
@@ -290,12 +298,12 @@ impl Runtime {
 
     /// Reads a page of keys.
     pub async fn list(&self, request: ListRequest) -> Result<ListPage, ListError> {
-        self.page(request.slice(), |page| ShardInput::List { request, page }).await
+        self.page(request.slice(), |page| ShardInput::List { request, page, recording: spans::current() }).await
     }
 
     /// Executes one request of a sorted listing.
     pub(crate) async fn list_sorted(&self, request: SortedRequest) -> Result<ListPage, ListError> {
-        self.page(request.slice(), |page| ShardInput::ListSorted { request, page }).await
+        self.page(request.slice(), |page| ShardInput::ListSorted { request, page, recording: spans::current() }).await
     }
 
     async fn page(&self, slice: Slice, input: impl FnOnce(PageSender) -> ShardInput) -> Result<ListPage, ListError> {
@@ -309,7 +317,7 @@ impl Runtime {
         let (reply, receiver) = oneshot::channel();
         // A queued write may be applied even if the state machine stops before it replies.
         let unknown = request.query.writes().then_some(Err(StrongError::NoMajority { write: true }));
-        match self.strong.try_send(StrongInput::Request { request, reply }) {
+        match self.strong.try_send(StrongInput::Request { request, reply, recording: spans::current() }) {
             Ok(()) => receiver.await.ok().or(unknown),
             Err(mpsc::error::TrySendError::Full(_)) => Some(Err(StrongError::Overloaded)),
             Err(mpsc::error::TrySendError::Closed(_)) => None,
@@ -432,20 +440,24 @@ impl Runtime {
         self.clock.now()
     }
 
-    /// Waits until this process must exit because its node has left the cluster permanently. Only the first call can
-    /// return.
+    /// Waits until this process must exit because its node has left the cluster permanently.
     pub async fn left(&self) {
-        let left = self.left.lock().unwrap_or_else(PoisonError::into_inner).take();
-        let has_left = match left {
-            Some(left) => left.await.is_ok(),
-            None => false,
-        };
-        if has_left && self.stays_when_left {
+        self.until_left().await;
+        if self.stays_when_left {
             tracing::info!("this node has left its cluster permanently; waiting for the process to be stopped");
-        }
-        if !has_left || self.stays_when_left {
             std::future::pending::<()>().await;
         }
+    }
+
+    /// Waits until the node has left its cluster permanently.
+    pub(crate) async fn until_left(&self) {
+        if self.left.clone().wait_for(|has_left| *has_left).await.is_err() {
+            std::future::pending::<()>().await;
+        }
+    }
+
+    pub(crate) fn has_left(&self) -> bool {
+        *self.left.borrow()
     }
 
     /// Checks that every thread is making progress, without waiting for any of them.

@@ -19,6 +19,8 @@ use super::fatal::die;
 use super::input::{ControlInput, PageSender, Regions, ShardInput};
 use super::machine::{Due, Machine};
 use super::outbox::Outbox;
+use super::peer_spans::PeerSpans;
+use crate::server::observability::spans::Recording;
 use crate::server::observability::trace;
 use crate::server::storage::{Store, Writer};
 
@@ -37,6 +39,7 @@ pub(super) struct ShardMachine {
     wall_due: Time,
     log: trace::Data,
     witness: EventSink,
+    spans: PeerSpans,
 }
 
 impl ShardMachine {
@@ -50,9 +53,9 @@ impl ShardMachine {
         if shard.storage_mut().enable_prefetch() {
             shard.enable_prefetch();
         }
-        let (callers, listed, log) = Default::default();
+        let (callers, listed, log, spans) = Default::default();
         let (next_list, wall_due) = (0, Time::ZERO);
-        Self { shard, clock, outbox, control, callers, listed, next_list, wall_due, log, witness }
+        Self { shard, clock, outbox, control, callers, listed, next_list, wall_due, log, witness, spans }
     }
 
     fn step(&mut self, now: Time, input: Input) -> Due {
@@ -66,7 +69,8 @@ impl ShardMachine {
         }
     }
 
-    fn await_page(&mut self, page: PageSender) -> Token {
+    fn await_page(&mut self, page: PageSender, recording: Option<Recording>) -> Token {
+        self.spans.add_listing(recording);
         let token = Token(self.next_list);
         self.next_list += 1;
         self.listed.insert(token, page);
@@ -77,7 +81,10 @@ impl ShardMachine {
         let mut due = Due::default();
         for output in step(&mut self.shard) {
             match output {
-                Output::Send { to, envelope } => self.outbox.add(to, &envelope),
+                Output::Send { to, envelope } => {
+                    self.spans.on_send(now, &to, &envelope);
+                    self.outbox.add(to, &envelope);
+                }
                 Output::Reply { token, reply } => self.callers.record_reply(now, token, reply),
                 // A page contains only durable rows, so it need not wait for the end of the turn.
                 Output::Listed { token, result } => respond(self.listed.remove(&token), *result),
@@ -94,7 +101,7 @@ impl ShardMachine {
                 }
             }
         }
-        due
+        Due { wake: self.spans.end_step(now, due.wake), ..due }
     }
 }
 
@@ -109,11 +116,13 @@ impl Machine for ShardMachine {
                 let mut due = Due::default();
                 for envelope in arrival.envelopes() {
                     trace::log_peer_request(&arrival.from, &envelope);
+                    self.spans.on_receive(&arrival.from, &envelope);
                     due.add(self.step(now, Input::Message { from: arrival.from.clone(), envelope }));
                 }
                 due
             }
-            ShardInput::Request { request, regions, caller } => {
+            ShardInput::Request { mut request, regions, caller, recording } => {
+                self.spans.add_eventual(&mut request, recording.as_ref());
                 let (is_affordable, token) = (self.callers.can_afford(&caller), self.callers.add(caller));
                 if !is_affordable {
                     self.callers.record_reply(now, token, Box::new(Err(RequestError::Overloaded)));
@@ -121,11 +130,12 @@ impl Machine for ShardMachine {
                 }
                 self.request(now, token, request, regions)
             }
-            ShardInput::Batch { requests, regions, budget, replies } => {
+            ShardInput::Batch { requests, regions, budget, replies, recording } => {
                 let secret = self.shard.routing().map(|routing| routing.secret.clone());
                 let tokens = self.callers.add_batch(now, &requests, budget.clone(), secret, replies);
                 let mut due = Due::default();
-                for (token, request) in tokens.zip(requests) {
+                for (token, mut request) in tokens.zip(requests) {
+                    self.spans.add_eventual(&mut request, recording.as_ref());
                     if budget.is_spent() && request.kind() == OperationKind::Get {
                         self.callers.record_reply(now, token, Box::new(Err(RequestError::Overloaded)));
                     } else {
@@ -134,12 +144,12 @@ impl Machine for ShardMachine {
                 }
                 due
             }
-            ShardInput::List { request, page } => {
-                let token = self.await_page(page);
+            ShardInput::List { request, page, recording } => {
+                let token = self.await_page(page, recording);
                 self.step(now, Input::List { token, request })
             }
-            ShardInput::ListSorted { request, page } => {
-                let token = self.await_page(page);
+            ShardInput::ListSorted { request, page, recording } => {
+                let token = self.await_page(page, recording);
                 self.step_with(now, |shard| shard.list_sorted(now, token, request))
             }
             ShardInput::Control(event) => self.step(now, Input::Control(event)),

@@ -37,7 +37,7 @@ impl StateMachines {
         if shards.iter().any(Shard::holds_data) {
             node.note_data();
         }
-        let strong = Strong::start(clock.now(), strong_start(settings, &node), store.clone(), rng)?;
+        let strong = Strong::start_with(clock.now(), strong_start(settings, &node), settings.raft, store.clone(), rng)?;
         Ok(Self { node, shards, strong })
     }
 }

@@ -16,6 +16,7 @@ use super::fatal::die;
 use super::input::{ControlInput, StrongInput};
 use super::machine::{Due, Machine};
 use super::outbox::Outbox;
+use super::peer_spans::PeerSpans;
 use crate::epoch;
 use crate::server::number_map::NumberMap;
 use crate::server::observability::trace;
@@ -38,6 +39,7 @@ pub(super) struct StrongMachine {
     /// The corruption that was logged last.
     corruption: Option<String>,
     witness: EventSink,
+    spans: PeerSpans,
 }
 
 impl StrongMachine {
@@ -65,6 +67,7 @@ impl StrongMachine {
             log,
             corruption,
             witness,
+            spans: PeerSpans::default(),
         }
     }
 
@@ -73,8 +76,12 @@ impl StrongMachine {
         self.strong.set_wall_time(WallTime(epoch::now_ms()));
         for output in self.strong.step(now, input) {
             match output {
-                Output::Send { to, envelope } => self.outbox.add(to, &envelope),
+                Output::Send { to, envelope } => {
+                    self.spans.on_send(now, &to, &envelope);
+                    self.outbox.add(to, &envelope);
+                }
                 Output::Reply { token, reply } => {
+                    self.spans.end_strong(token);
                     self.replies.extend(self.callers.remove(&token).map(|caller| (caller, *reply)));
                 }
                 Output::Sync { upto } => due.sync = Some(upto),
@@ -93,7 +100,7 @@ impl StrongMachine {
             }
         }
         self.log_corruption();
-        due
+        Due { wake: self.spans.end_step(now, due.wake), ..due }
     }
 
     fn on_evaluated(&mut self, now: Time, results: Vec<Evaluated>) -> Due {
@@ -127,14 +134,16 @@ impl Machine for StrongMachine {
             StrongInput::Messages(arrival) => {
                 let mut due = Due::default();
                 for envelope in arrival.envelopes() {
+                    self.spans.on_receive(&arrival.from, &envelope);
                     due.add(self.step(now, Input::Message { from: arrival.from.clone(), envelope }));
                 }
                 due
             }
-            StrongInput::Request { request, reply } => {
+            StrongInput::Request { request, reply, recording } => {
                 let token = Token(self.next_token);
                 self.next_token += 1;
                 self.callers.insert(token, reply);
+                self.spans.add_strong(token, request.query.writes(), recording);
                 self.step(now, Input::Request { token, request })
             }
             StrongInput::Evaluated(results) => self.on_evaluated(now, results),

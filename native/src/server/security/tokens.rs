@@ -6,12 +6,14 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::{fmt, fs, io};
 
+use futures_util::future::Either;
 use percent_encoding::percent_decode_str;
 pub(crate) use quorate_client::raw::check_token as check;
 use sha2::{Digest as _, Sha256};
 use subtle::{ConditionallySelectable as _, ConstantTimeEq as _};
 use tokio::sync::watch;
 
+use super::jwt::{Jwt, Validity};
 use crate::server::process::reload::{self, Reload};
 use crate::text;
 
@@ -34,7 +36,7 @@ pub enum Role {
 }
 
 impl Role {
-    fn named(name: &str) -> Option<Self> {
+    pub(super) fn named(name: &str) -> Option<Self> {
         match name {
             "read" => Some(Self::Read),
             "write" => Some(Self::Write),
@@ -56,7 +58,7 @@ impl fmt::Display for Role {
 
 /// The key prefixes that a token may access.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Prefixes(Arc<[String]>);
+pub struct Prefixes(pub(super) Arc<[String]>);
 
 impl Prefixes {
     /// Returns the prefixes.
@@ -118,28 +120,48 @@ pub enum TokensError {
     },
 }
 
-/// The current tokens of a file.
+/// The current tokens of a file, and the verifier of JWTs.
 #[derive(Debug)]
 pub struct Tokens {
     path: PathBuf,
     known: watch::Sender<Arc<[Token]>>,
+    jwt: Option<Arc<Jwt>>,
 }
 
-/// A token of the file, without its text.
+/// The origin of a token.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Source {
+    /// The tokens file, with the hash of the token.
+    File([u8; 32]),
+    Jwt(Validity),
+}
+
+/// An accepted token, without its text.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Token {
-    hash: [u8; 32],
-    /// Its `name=`, or else its line in the file.
+    pub(crate) source: Source,
+    /// Its `name=`, or else its line in the file; for a JWT, its subject.
     pub(crate) name: Arc<str>,
     pub(crate) grant: Grant,
+}
+
+impl Token {
+    const fn hash(&self) -> Option<&[u8; 32]> {
+        if let Source::File(hash) = &self.source { Some(hash) } else { None }
+    }
 }
 
 impl Tokens {
     /// Loads a file, and reloads it on change until the result is dropped. An invalid change is logged, and the
     /// previous tokens stay in effect. Must be called inside a tokio runtime.
     pub fn watch(path: PathBuf) -> Result<Arc<Self>, TokensError> {
+        Self::watch_with(path, None)
+    }
+
+    /// Like [`Self::watch`], but also accepts the tokens that `jwt` verifies.
+    pub(crate) fn watch_with(path: PathBuf, jwt: Option<Arc<Jwt>>) -> Result<Arc<Self>, TokensError> {
         let known = read(&path)?;
-        let tokens = Arc::new(Self { path, known: watch::Sender::new(known.into()) });
+        let tokens = Arc::new(Self { path, known: watch::Sender::new(known.into()), jwt });
         tokio::spawn(reload::follow(Arc::downgrade(&tokens)));
         Ok(tokens)
     }
@@ -153,45 +175,54 @@ impl Tokens {
     /// Returns a token's permissions, or `None` if it is unknown. The timing reveals nothing about the tokens.
     #[must_use]
     pub fn grant(&self, token: &str) -> Option<Grant> {
-        self.find(token).map(|token| token.grant)
+        self.find(token).ok().map(|token| token.grant)
     }
 
-    /// Looks a token up, in a time that reveals nothing about the tokens.
-    pub(crate) fn find(&self, token: &str) -> Option<Token> {
+    /// Looks a token up, in a time that reveals nothing about those of the file. An error is for the client.
+    pub(crate) fn find(&self, token: &str) -> Result<Token, String> {
         let known = self.known.borrow().clone();
         let hash = hash(token);
         let mut found = 0_u32;
-        for (number, one) in (1..).zip(&*known) {
-            found.conditional_assign(&number, one.hash.ct_eq(&hash));
+        for (number, one) in (1..).zip(known.iter().filter_map(Token::hash)) {
+            found.conditional_assign(&number, one.ct_eq(&hash));
         }
-        let index = usize::try_from(found).ok()?.checked_sub(1)?;
-        Some(known[index].clone())
+        match (found.checked_sub(1), &self.jwt) {
+            (Some(index), _) => Ok(known[index as usize].clone()),
+            (None, Some(jwt)) if token.matches('.').count() == 2 => {
+                jwt.verify(token, hash).map_err(|reason| format!("the JWT is rejected: {reason}"))
+            }
+            (None, _) => Err("unknown token: ask the node's operator for a valid one".into()),
+        }
     }
 
-    /// Returns once a token is removed from the file, or its rights change.
+    /// Returns once a token is removed from the file or its rights change, or once a JWT is no longer valid.
     pub(crate) fn until_revoked(&self, token: Token) -> impl Future<Output = ()> + Send + use<> {
+        if let (Source::Jwt(validity), Some(jwt)) = (token.source, &self.jwt) {
+            return Either::Left(jwt.until_invalid(validity));
+        }
         let mut known = self.known.subscribe();
         let is_revoked = move |known: &Arc<[Token]>| {
-            known.iter().rfind(|one| one.hash == token.hash).is_none_or(|one| one.grant != token.grant)
+            known.iter().rfind(|one| one.source == token.source).is_none_or(|one| one.grant != token.grant)
         };
         // Without a sender the node has stopped.
-        async move { drop(known.wait_for(is_revoked).await) }
+        Either::Right(async move { drop(known.wait_for(is_revoked).await) })
     }
 
     /// Follows the reloads of the file, for a connection that authenticates only once.
     pub(crate) fn changes(&self) -> TokenChanges {
-        TokenChanges(self.known.subscribe())
+        TokenChanges { known: self.known.subscribe(), jwt: self.jwt.clone() }
     }
 
     /// Returns the keys with which a node may join: one for each admin token. Without any, it must have all other tokens,
     /// because a node has more rights than any one of them.
     pub(crate) fn join_keys(&self) -> Vec<[u8; 32]> {
         let known = self.known.borrow().clone();
-        let admins: Vec<_> = known.iter().filter(|one| one.grant.role == Role::Admin).map(|one| one.hash).collect();
+        let admins: Vec<_> =
+            known.iter().filter(|one| one.grant.role == Role::Admin).filter_map(Token::hash).copied().collect();
         if !admins.is_empty() {
             return admins;
         }
-        let all: BTreeSet<[u8; 32]> = known.iter().map(|one| one.hash).collect();
+        let all: BTreeSet<[u8; 32]> = known.iter().filter_map(Token::hash).copied().collect();
         vec![all.iter().fold(Sha256::new(), Sha256::chain_update).finalize().into()]
     }
 
@@ -208,15 +239,22 @@ impl Tokens {
 }
 
 /// The reloads of the tokens file that a connection has not seen.
-pub(crate) struct TokenChanges(watch::Receiver<Arc<[Token]>>);
+pub(crate) struct TokenChanges {
+    known: watch::Receiver<Arc<[Token]>>,
+    jwt: Option<Arc<Jwt>>,
+}
 
 impl TokenChanges {
-    /// Updates the rights of a token if the file has changed. Returns false if the token was removed.
+    /// Updates the rights of a token if the file has changed. Returns false if the token is revoked.
     pub(crate) fn refresh(&mut self, token: &mut Token) -> bool {
-        if !self.0.has_changed().unwrap_or(false) {
+        if let Source::Jwt(validity) = token.source {
+            return self.jwt.as_ref().is_some_and(|jwt| jwt.is_valid(validity));
+        }
+        if !self.known.has_changed().unwrap_or(false) {
             return true;
         }
-        self.0.borrow_and_update().iter().rfind(|one| one.hash == token.hash).map(|one| token.clone_from(one)).is_some()
+        let known = self.known.borrow_and_update();
+        known.iter().rfind(|one| one.source == token.source).map(|one| token.clone_from(one)).is_some()
     }
 }
 
@@ -266,7 +304,7 @@ fn parse(line: &str, number: usize) -> Result<Option<Token>, String> {
         return Err("an admin token covers the whole cluster and cannot have prefix=: make it read or write".into());
     }
     let prefixes = (!prefixes.is_empty()).then(|| Prefixes(prefixes.into()));
-    Ok(Some(Token { hash: hash(token), name: name.into(), grant: Grant { role, prefixes } }))
+    Ok(Some(Token { source: Source::File(hash(token)), name: name.into(), grant: Grant { role, prefixes } }))
 }
 
 fn parse_name(text: &str, token: &str) -> Result<String, String> {
@@ -299,7 +337,7 @@ fn parse_prefix(word: &str) -> Result<String, String> {
 /// Rejects a second line for a token with prefix limits, which would be ambiguous.
 fn reject_duplicate(entry: Option<Token>, known: &[Token]) -> Result<Option<Token>, String> {
     let is_limited = |one: &Token| one.grant.prefixes.is_some();
-    let same = |new: &Token| known.iter().any(|one| one.hash == new.hash && (is_limited(one) || is_limited(new)));
+    let same = |new: &Token| known.iter().any(|one| one.source == new.source && (is_limited(one) || is_limited(new)));
     if entry.as_ref().is_some_and(same) {
         return Err("this token is already listed: put all its prefixes in one line, or create another token".into());
     }

@@ -14,8 +14,9 @@ use tokio::sync::watch;
 use tokio::time::{Instant, timeout, timeout_at};
 
 use self::supervisor::Supervisor;
-use crate::server::config::{Options, Settings};
+use crate::server::config::{Options, Settings, StorageCompression};
 use crate::server::dashboard::Gatherer;
+use crate::server::discovery::Registry;
 use crate::server::http::{App, Routes, Server, Trust};
 use crate::server::listener::Listener;
 use crate::server::observability::audit::AuditLog;
@@ -30,13 +31,14 @@ use crate::server::process::{descriptors, memory};
 use crate::server::redis::{self, Port, Service};
 use crate::server::runtime::restart;
 use crate::server::runtime::{Runtime, RuntimeError};
+use crate::server::security::jwt::Jwt;
 use crate::server::security::tls::{Tls, TlsError};
 use crate::server::security::tokens::{Tokens, TokensError};
 use crate::server::storage::{OpenError, Store};
 
 /// The time that in-flight requests get to finish at shutdown.
 const DRAIN_TIMEOUT: Duration = Duration::from_secs(6);
-/// The timeout for flushing the operation log at shutdown.
+/// The timeout for flushing the operation log, and the spans, at shutdown.
 const LOG_FLUSH_TIMEOUT: Duration = Duration::from_secs(1);
 /// The timeout of the whole shutdown, including the delivery of the last responses.
 const SHUTDOWN_TIMEOUT: Duration = Duration::from_millis(9_500);
@@ -67,6 +69,9 @@ pub enum ServeError {
     /// The TLS files are unreadable or invalid.
     #[error(transparent)]
     Tls(#[from] TlsError),
+    /// The JWT keys or the audit chain cannot be used.
+    #[error("{0}")]
+    Integration(String),
     /// The store cannot be opened.
     #[error(transparent)]
     Open(#[from] OpenError),
@@ -127,11 +132,44 @@ async fn open_store(settings: &Settings) -> Result<Store, ServeError> {
     // Replaying the journal takes up to 100 MiB.
     let open = move || Store::open_with_cache(&path, kind, durability, cache).inspect(|_| memory::release_free());
     let store = tokio::task::spawn_blocking(open).await.map_err(io::Error::other)??;
+    if settings.storage_compression == StorageCompression::Lz4 {
+        store.enable_compression();
+    }
     if store.durability().is_some() {
         tracing::info!("caching up to {} MiB of stored data (--cache-size)", cache.bytes() >> 20);
         restart::watch(&settings.data_dir);
     }
     Ok(store)
+}
+
+fn watch_tokens(settings: &Settings, reloads: &Reloads) -> Result<Option<Arc<Tokens>>, ServeError> {
+    let Some(path) = settings.tokens_file.clone() else { return Ok(None) };
+    let jwt = settings.integrations.jwt.clone().map(Jwt::watch).transpose().map_err(ServeError::Integration)?;
+    jwt.iter().for_each(|jwt| reloads.add(jwt.clone()));
+    let tokens = Tokens::watch_with(path, jwt)?;
+    reloads.add(tokens.clone());
+    Ok(Some(tokens))
+}
+
+fn open_audit_log(settings: &Settings, reloads: &Reloads) -> Result<Option<AuditLog>, ServeError> {
+    let Some(path) = &settings.audit_log else { return Ok(None) };
+    let log = AuditLog::open(path, settings.node_id.clone(), reloads)?;
+    Ok(Some(if settings.integrations.audit_chain { log.chained(path).map_err(ServeError::Integration)? } else { log }))
+}
+
+/// Keeps the node in its registry until it has left its cluster. Awaiting the result waits for its deregistration, if it
+/// has left.
+fn register(settings: &Settings, runtime: Arc<Runtime>) -> impl Future<Output = ()> + use<> {
+    let registration = Registry::of(settings).map(|registry| {
+        let runtime = runtime.clone();
+        tokio::spawn(async move {
+            tokio::select! {
+                () = registry.keep_registered() => {}
+                () = runtime.until_left() => registry.deregister().await,
+            }
+        })
+    });
+    async move { drop(OptionFuture::from(registration.filter(|_| runtime.has_left())).await) }
 }
 
 fn log_start(settings: &Settings) {
@@ -163,14 +201,12 @@ pub(crate) async fn serve_with_options(
     // Catch the signals first: a stop request may arrive right after the process starts.
     let (mut interrupt, mut terminate) = (signal(SignalKind::interrupt())?, signal(SignalKind::terminate())?);
     let supervisor = Arc::new(Supervisor::of_environment());
-    let tokens = settings.tokens_file.clone().map(Tokens::watch).transpose()?;
+    let tokens = watch_tokens(&settings, reloads)?;
     let secret = settings.peer_secret_file.clone().map(Secret::watch).transpose()?;
     let tls = settings.tls.clone().map(|files| Tls::watch_as(files, Some(&settings.advertise))).transpose()?;
-    tokens.iter().for_each(|tokens| reloads.add(tokens.clone()));
     secret.iter().for_each(|secret| reloads.add(secret.reader()));
     tls.iter().for_each(|tls| reloads.add(tls.reader()));
-    let audit = settings.audit_log.as_ref().map(|path| AuditLog::open(path, settings.node_id.clone(), reloads));
-    let audit = audit.transpose()?;
+    let audit = open_audit_log(&settings, reloads)?;
     let peer_tls = tls.as_ref().and_then(Tls::client);
     let connections_max = descriptors::raise_limit().min(settings.memory_shares().connections);
     let server = Server::bind(listen, connections_max, tls).await.map_err(not_bound(listen))?;
@@ -191,7 +227,9 @@ pub(crate) async fn serve_with_options(
     let app = App::new(settings.clone(), runtime.clone(), operations.clone(), metrics.clone(), trust);
     app.check_options(given.clone());
     audit.iter().for_each(|log| app.audit_to(log.clone()));
-    let service = Service::new(settings, runtime.clone(), metrics, app.memory(), operations.clone(), tokens, audit);
+    let deregistered = register(&settings, runtime.clone());
+    let service =
+        Service::new(settings, runtime.clone(), metrics, app.memory(), operations.clone(), tokens, audit.clone());
     let stop_redis = serve_redis(&service, redis_listeners);
     tokio::spawn(app.clone().record_history());
     let (stop, stopped) = watch::channel(false);
@@ -217,12 +255,14 @@ pub(crate) async fn serve_with_options(
     supervisor.stops();
     let end = Instant::now() + SHUTDOWN_TIMEOUT;
     // Requests for strong keys that this node still accepts go to the next leader.
-    tokio::join!(runtime.transfer_leadership(), app.stop(DRAIN_TIMEOUT), stop_redis);
+    tokio::join!(runtime.transfer_leadership(), app.stop(DRAIN_TIMEOUT), stop_redis, deregistered);
+    audit.iter().for_each(AuditLog::record_hash);
     let ended = runtime.stop().await;
     operations.flush(LOG_FLUSH_TIMEOUT);
     // Stop the server last: this closes peer connections, and the shutdown announcement had to be sent first.
     let _ = stop.send(true);
-    let _ = timeout_at(end, serving).await;
+    let spans = OptionFuture::from(runtime.tracer.as_ref().map(|tracer| timeout(LOG_FLUSH_TIMEOUT, tracer.flush())));
+    let _ = tokio::join!(timeout_at(end, serving), timeout_at(end, spans));
     ended?;
     runtime.store().checkpoint()?;
     tracing::info!("stopped");

@@ -255,7 +255,12 @@ impl DataDirectory {
     /// Returns true if every binary that supports the format can read large rows from separate files.
     #[must_use]
     pub fn has_values(&self) -> bool {
-        self.format.load(Ordering::Relaxed) >= format_of(ClusterVersion::VALUES_APART) || self.values().exists()
+        self.requires(ClusterVersion::VALUES_APART) || self.values().exists()
+    }
+
+    /// Returns true if only binaries that support a cluster version can open the directory.
+    pub(super) fn requires(&self, cluster_version: ClusterVersion) -> bool {
+        self.format.load(Ordering::Relaxed) >= format_of(cluster_version)
     }
 
     /// Returns the directory with the engine's files.

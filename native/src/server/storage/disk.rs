@@ -2,7 +2,7 @@
 //! durability, and counts rows and bytes. It never decides what is written.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicI64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
 use std::thread;
 
 use bytes::Bytes;
@@ -41,6 +41,7 @@ pub(super) struct Disk {
     /// The number of object rows: the net change since startup, plus the initial rows once they have been counted.
     keys: Arc<AtomicI64>,
     reclaiming: Reclaimer,
+    wants_compression: AtomicBool,
     directory: Arc<DataDirectory>,
 }
 
@@ -62,9 +63,10 @@ impl Disk {
         let files = directory.journal().map_err(|error| StorageError::Io(error.to_string()))?;
         let journaled = Journaled::open(engine.clone(), files, JOURNAL_FILE_BYTES, values, volume, cache)?;
         let count = engine.count(Table::Objects)?;
-        let (engine, (barrier, keys)) = (Arc::new(journaled), Default::default());
+        let (engine, (barrier, keys, wants_compression)) = (Arc::new(journaled), Default::default());
         let reclaiming = Reclaimer::start(&engine, directory).map_err(|error| StorageError::Io(error.to_string()))?;
-        let disk = Self { engine, durability, barrier, keys, reclaiming, directory: directory.clone() };
+        let disk =
+            Self { engine, durability, barrier, keys, reclaiming, wants_compression, directory: directory.clone() };
         disk.count_keys(count);
         Ok(disk)
     }
@@ -76,6 +78,15 @@ impl Disk {
             self.engine.values.enable();
         }
         Ok(())
+    }
+
+    pub(super) fn enable_compression(&self) {
+        self.wants_compression.store(true, Ordering::Relaxed);
+    }
+
+    /// Returns true if new rows are to be compressed: no binary that would misread them can open the directory.
+    pub(super) fn compresses(&self) -> bool {
+        self.wants_compression.load(Ordering::Relaxed) && self.directory.requires(ClusterVersion::COMPRESSION)
     }
 
     /// Returns the name of the engine, for display.

@@ -12,6 +12,7 @@ use quorate_core::storage::{Page, PageLimit, StorageError};
 use super::CacheSize;
 use super::bits::wide;
 use super::change::Change;
+use super::compression::decompress;
 use super::engine::Engine;
 use super::journal::{Journal, PreviousGeneration, Record, Unsynced};
 use super::locked;
@@ -155,9 +156,11 @@ impl<F: Folder> Journaled<F> {
     pub(super) fn get_from(&self, source: &impl Source, table: Table, key: &[u8]) -> Row {
         for _ in 0..ATTEMPTS_MAX {
             let row = self.read(source, table, key)?;
-            let Some(pointer) = row.as_ref().and_then(|row| self.values.pointer(table, row)) else { return Ok(row) };
+            let Some(pointer) = row.as_ref().and_then(|row| self.values.pointer(table, row)) else {
+                return Ok(row.map(decompress));
+            };
             if let Some(row) = source.value(pointer, || self.read_value(table, key, pointer))? {
-                return Ok(Some(row));
+                return Ok(Some(decompress(row)));
             }
             // The row was moved or replaced meanwhile.
         }
@@ -227,10 +230,10 @@ impl<F: Folder> Journaled<F> {
         limit: PageLimit,
     ) -> Result<Page, StorageError> {
         self.page(source, table, from, to, limit, |key, row| {
-            let Some(pointer) = self.values.pointer(table, &row) else { return Ok(Some(row)) };
+            let Some(pointer) = self.values.pointer(table, &row) else { return Ok(Some(decompress(row))) };
             // The pointer may be stale by now.
             let value = source.value(pointer, || self.read_value(table, key, pointer)).transpose();
-            match value.map_or_else(|| self.get_from(source, table, key), |row| row.map(Some)) {
+            match value.map_or_else(|| self.get_from(source, table, key), |row| row.map(decompress).map(Some)) {
                 Err(StorageError::Corrupt(_)) => Ok(Some(Bytes::new())),
                 row => row,
             }

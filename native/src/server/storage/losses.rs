@@ -9,6 +9,7 @@ use quorate_core::salvage::LOG_ROWS;
 use quorate_core::shard::seal;
 use quorate_core::storage::StorageError;
 
+use super::compression::decompress;
 use super::table::Table;
 use super::target::{Gap, Target};
 use super::values::{Directory, Values};
@@ -44,7 +45,7 @@ impl CorruptRows {
             target.visit(table, &[], |_, key, row| {
                 if !reads_values && values.pointer(table, &row).is_some() {
                     found.unchecked += 1;
-                } else if !resolve(values, table, row)?.is_some_and(|row| is_sealed(key, &row)) {
+                } else if !resolve(values, table, row)?.is_some_and(|row| is_sealed(key, &decompress(row))) {
                     found.add(table, key);
                 }
                 Ok(true)
@@ -52,7 +53,7 @@ impl CorruptRows {
         }
         for (table, prefix) in [(Table::Strong, &[][..]), (Table::Meta, LOG_ROWS)] {
             target.visit(table, prefix, |_, key, row| {
-                if row.is_empty() && key.starts_with(prefix) {
+                if key.starts_with(prefix) && decompress(row).is_empty() {
                     found.add(table, key);
                 }
                 Ok(key.starts_with(prefix))

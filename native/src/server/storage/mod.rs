@@ -6,6 +6,7 @@ mod barrier;
 mod bits;
 mod btree;
 mod change;
+mod compression;
 mod directory;
 mod disk;
 mod engine;
@@ -33,7 +34,7 @@ mod volume;
 
 use std::io;
 use std::path::Path;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex};
 
 use bytes::Bytes;
 use quorate_core::cluster_version::ClusterVersion;
@@ -56,6 +57,7 @@ use values::{Directory, LARGE_BYTES};
 use volume::Volume;
 
 use crate::server::config::{CacheSize, Durability, StorageKind};
+use crate::server::locked;
 use crate::server::observability::metrics::StoreMeters;
 
 /// An on-disk storage engine.
@@ -161,6 +163,11 @@ impl Store {
             Rows::Disk(disk) => Some(disk),
             Rows::Memory(_) => None,
         }
+    }
+
+    /// Compresses the rows that any handle writes from now on, once the cluster version allows it.
+    pub(crate) fn enable_compression(&self) {
+        self.disk().into_iter().for_each(Disk::enable_compression);
     }
 
     /// Returns a handle for starting a shard, which looks only at the keys of objects and hints.
@@ -361,9 +368,12 @@ impl Storage for Store {
         page.inspect_err(|error| self.count_corruption(error))
     }
 
-    fn apply(&mut self, batch: Batch) -> Result<Seq, StorageError> {
+    fn apply(&mut self, mut batch: Batch) -> Result<Seq, StorageError> {
         match &self.rows {
             Rows::Disk(disk) => {
+                if disk.compresses() {
+                    batch.changes.iter_mut().for_each(compression::compress);
+                }
                 let is_large = |change: &&Change| change.row.as_ref().is_some_and(|row| row.len() >= LARGE_BYTES);
                 // A shard's batch has one object or hint.
                 let large = batch
@@ -395,10 +405,6 @@ impl Storage for Store {
     fn free_space(&self) -> FreeSpace {
         self.disk().map_or(FreeSpace::Ample, Disk::free_space)
     }
-}
-
-fn locked<T>(shared: &Mutex<T>) -> MutexGuard<'_, T> {
-    shared.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 #[cfg(test)]

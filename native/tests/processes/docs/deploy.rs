@@ -46,11 +46,15 @@ fn the_example_configuration_uses_only_known_keys() {
 
 /// Both `systemd-analyze` commands report problems through their exit code.
 #[test]
-fn systemd_accepts_the_unit_and_finds_it_hardened() {
+fn systemd_accepts_the_units_and_finds_them_hardened() {
+    ["quorate.service", "quorate-backup.service"].into_iter().for_each(check_unit);
+}
+
+fn check_unit(name: &str) {
     let root = tempfile::tempdir().expect("a directory");
-    let text = read("systemd/quorate.service");
+    let text = read(&format!("systemd/{name}"));
     let text = text.replace("/usr/bin/quorate ", concat!(env!("CARGO_BIN_EXE_quorate"), " "));
-    let unit = &*write_file(&root, "quorate.service", &text);
+    let unit = &*write_file(&root, name, &text);
     for arguments in [&["verify", "--man=no", unit][..], &["security", "--offline=true", "--threshold=20", unit]] {
         let Ok(output) = Command::new("systemd-analyze").args(arguments).output() else {
             skip("systemd-analyze is not installed");

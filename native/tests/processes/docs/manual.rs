@@ -194,12 +194,16 @@ fn commands(page: &str) -> String {
 }
 
 /// Runs the commands of a page on other ports, in a temporary directory.
-fn try_page(page: &str, ports: [u16; 3]) {
+fn try_page(page: &str, ports: &[u16]) {
     if !has_program("curl") {
         return;
     }
-    let ports = ports.map(|port| port.to_string());
+    let ports: Vec<String> = ports.iter().map(u16::to_string).collect();
     let mut script = format!("{PRELUDE}PORTS='{}'\n{}", ports.join(" "), commands(page));
+    // Other systems are absent.
+    for written in ["127.0.0.1:4318", "127.0.0.1:9000"] {
+        script = script.replace(written, &format!("127.0.0.1:{}", crate::support::free_port()));
+    }
     for (written, port) in PORTS.iter().zip(&ports) {
         script = script
             .replace(&format!(":{written}"), &format!(":{port}"))
@@ -235,18 +239,25 @@ fn commands_for_a_running_cluster_work() {
     ] {
         let cluster = Cluster::start(3, &[]);
         let ports: Vec<u16> = cluster.nodes.iter().map(|node| node.port).collect();
-        try_page(page, ports.try_into().expect("three nodes"));
+        try_page(page, &ports);
     }
 }
 
 #[test]
 fn commands_that_create_and_change_a_cluster_work() {
-    try_page("docs/operate.md", [0; 3].map(|_| crate::support::free_port()));
+    try_page("docs/operate.md", &[0; 3].map(|_| crate::support::free_port()));
 }
 
 #[test]
 fn commands_of_the_tutorial_work() {
-    try_page("docs/tutorial.md", [0; 3].map(|_| crate::support::free_port()));
+    try_page("docs/tutorial.md", &[0; 3].map(|_| crate::support::free_port()));
+}
+
+#[test]
+fn commands_that_start_a_single_node_work() {
+    for page in ["docs/audit.md", "docs/queries.md", "docs/tracing.md"] {
+        try_page(page, &[crate::support::free_port()]);
+    }
 }
 
 /// Guards against pages whose commands no test runs.
@@ -255,6 +266,7 @@ fn every_page_with_commands_is_tested() {
     let tried = [
         "README.md",
         "api.md",
+        "audit.md",
         "backups.md",
         "change-feed.md",
         "clients.md",
@@ -262,8 +274,10 @@ fn every_page_with_commands_is_tested() {
         "monitoring.md",
         "playground.md",
         "operate.md",
+        "queries.md",
         "regions.md",
         "strong-keys.md",
+        "tracing.md",
         "tutorial.md",
     ];
     for entry in fs::read_dir(repository().join("docs")).expect("lists") {

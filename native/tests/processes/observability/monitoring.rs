@@ -171,7 +171,9 @@ fn collect_queries(part: &Value, found: &mut Vec<Query>) {
 #[test]
 fn the_dashboard_and_the_alerts_use_only_served_metrics() {
     let cluster = Cluster::start(1, &[]);
-    let served = Served::by(&cluster.nodes[0]);
+    let mut served = Served::by(&cluster.nodes[0]);
+    // `quorate backup --every` writes these to a file, which `storage::backup::schedule` reads.
+    served.labels.extend(crate::storage::backup::schedule::METRICS.map(|name| (name.into(), BTreeMap::new())));
     let alerts = read(ALERTS);
     let mut queries: Vec<_> = rules(&alerts).map(|rule| Query::new(&expression(rule), rule, "$labels.")).collect();
     collect_queries(&serde_json::from_str(&read(DASHBOARD)).expect("JSON"), &mut queries);

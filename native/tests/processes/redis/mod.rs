@@ -50,7 +50,7 @@ pub(crate) fn strong(node: &Node) -> Client {
 }
 
 /// Connects to the eventual port.
-fn eventual(node: &Node) -> Client {
+pub(crate) fn eventual(node: &Node) -> Client {
     Client::connect(eventual_port(node))
 }
 

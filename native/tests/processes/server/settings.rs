@@ -65,6 +65,14 @@ const ALONE: &[Restart] = &[
         ("--initial-nodes a,b", Logged("--initial-nodes has no effect without")),
         ("--region us", Logged("--rename-region default=us")),
         ("--peer-compression off", Logged("compression of peer traffic: Off")),
+        ("--raft-heartbeat-interval 50ms", Served("/api/v1/strong/status", r#""heartbeat_ms":50,"#)),
+        ("--raft-election-timeout 100ms", Served("/api/v1/strong/status", r#""election_timeout_ms":100,"#)),
+        ("--raft-log-size 2MiB", Served("/api/v1/strong/status", r#""log_bytes":2097152,"#)),
+        ("--strong-history 1h", Served("/api/v1/strong/status", r#""history_s":3600}"#)),
+        ("--response-compression", Applied(|node| node.get("/ready").header("vary") == Some("Accept-Encoding"))),
+        ("--audit-chain", Applied(|node| file(node, "audit").starts_with(r#"{"prev":"000"#))),
+        ("--otlp-endpoint http://127.0.0.1:FREE --trace-sample-ratio 1", Logged("cannot export spans")),
+        ("--query-handler load=http://127.0.0.1:FREE", Applied(calls_query_handler)),
     ],
     &[
         ("--advertise localhost:OWN", Served("/gossip/members", "localhost:")),
@@ -73,6 +81,11 @@ const ALONE: &[Restart] = &[
         ("--initial-nodes a,b", Logged("this node already has a cluster")),
     ],
     &[("--discovery-service dns://localhost:OTHER", Served("/ready", "another cluster runs at its seeds"))],
+    &[
+        ("--discovery-service etcd://localhost:OTHER/a --discovery-token-file tokens", Logged("cannot register in")),
+        ("--discovery-tls-ca own-ca.pem", Logged("the TLS handshake failed")),
+    ],
+    &[("--tokens-file tokens --jwt-keys-file tokens --jwt-issuer a --jwt-audience b", Rejected("JSON Web Key Set"))],
     &[
         ("--tokens-file tokens", Applied(|node| node.read("key").status == 401)),
         ("--log-file log", Applied(|node| file(node, "log").contains("listens on"))),
@@ -88,6 +101,7 @@ const ALONE: &[Restart] = &[
         ("--storage memory --data-dir unused", Logged("--data-dir has no effect with --storage memory")),
         ("--durability sync", Logged("--durability has no effect")),
         ("--cache-size 17MiB", Logged("--cache-size has no effect")),
+        ("--storage-compression lz4", Logged("--storage-compression has no effect")),
     ],
 ];
 
@@ -133,6 +147,11 @@ fn serves_tls(node: &Node) -> bool {
 fn may_write_from(node: &Node, origin: &str) -> bool {
     let headers = [("Origin", origin), ("Content-Type", "application/json")];
     node.request("PUT", "/api/v1/data/from-a-page", &headers, br#"{"value":1}"#).status == 200
+}
+
+fn calls_query_handler(node: &Node) -> bool {
+    node.post("/gossip/query", &json!({ "name": "load", "timeout_ms": 100 }));
+    node.log().contains("cannot get a response to the query load")
 }
 
 fn refuses_hints(node: &Node) -> bool {

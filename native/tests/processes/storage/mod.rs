@@ -1,6 +1,7 @@
 //! Disks and their faults, and backups.
 
 pub(super) mod backup;
+pub(super) mod compression;
 pub(super) mod corruption;
 pub(super) mod disks;
 #[cfg(all(target_os = "linux", target_env = "gnu"))]

@@ -3,4 +3,5 @@
 pub(super) mod delete_prefix;
 pub(super) mod isolation;
 pub(super) mod requests;
+pub(super) mod settings;
 pub(super) mod watch;

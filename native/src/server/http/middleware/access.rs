@@ -20,12 +20,14 @@ use quorate_core::id::Key;
 
 use super::headers::list_items;
 use super::origin::Sender;
+use super::request_trace::RequestTrace;
 use super::{audit, cluster_id, request_id, unknown_fields};
 use crate::server::http::common::error::ApiError;
-use crate::server::http::common::event_source;
+use crate::server::http::common::{compression, event_source};
 use crate::server::http::spec::route::{Access, Route};
 use crate::server::http::spec::schema::Field;
 use crate::server::http::{App, InFlight};
+use crate::server::observability::spans;
 use crate::server::security::tokens::{Prefixes, Role, Token, Tokens};
 
 /// The response headers that CORS exposes to scripts.
@@ -61,14 +63,19 @@ impl Gate {
         handler: impl FnOnce(Request) -> A,
     ) -> Response {
         let method = request.method().clone();
-        let name = request_id::name(request.headers());
+        let mut name = request_id::name(request.headers());
+        let trace = RequestTrace::start(self.app.runtime.tracer.as_ref(), &mut name);
         request.extensions_mut().insert(name);
         let cluster = request.headers().get(cluster_id::HEADER).cloned();
         let browser = event_source::is_event_source(&request).then(|| request.headers().get(ORIGIN).cloned());
-        let mut response = match self.app.audit.get().and_then(|log| log.trail(self.route, &request)) {
-            // Boxed, so that the future of every other request stays small.
-            Some(trail) => Box::pin(trail.follow(self.pass(request, handler))).await,
-            None => self.pass(request, handler).await,
+        let trail = self.app.audit.get().and_then(|log| log.trail(self.route, &request));
+        // Boxed, so that the future of every other request stays small.
+        let mut response = match (trail, trace.as_ref().map(RequestTrace::recording)) {
+            (Some(trail), recording) => {
+                Box::pin(spans::scope(recording, trail.follow(self.pass(request, handler)))).await
+            }
+            (None, recording @ Some(_)) => Box::pin(spans::scope(recording, self.pass(request, handler))).await,
+            (None, None) => self.pass(request, handler).await,
         };
         if let Some(origin) = browser
             && let Some(reconnect) = event_source::reconnect_instead_of(response.status())
@@ -76,6 +83,7 @@ impl Gate {
             response = reconnect;
             share(response.headers_mut(), origin);
         }
+        trace.into_iter().for_each(|trace| trace.finish(&method, self.route.path, response.status()));
         request_id::insert(response.headers_mut(), name);
         self.app.add_cluster(cluster, response.headers_mut());
         // Without this header, a cache may serve stale responses.
@@ -98,10 +106,11 @@ impl Gate {
             return error.into_response();
         }
         let origin = request.headers().get(ORIGIN).cloned();
+        let accepts_gzip = app.settings.response_compression.then(|| compression::accepts(request.headers(), "gzip"));
         if route.access == Access::Anyone {
             // The dashboard reads the cluster ID from a probe before it fails over.
             let is_allowed = app.sender(request.headers()).await.is_ok();
-            let mut response = handler(request).await;
+            let mut response = compressed(handler(request).await, accepts_gzip).await;
             share(response.headers_mut(), origin.filter(|_| is_allowed));
             return response;
         }
@@ -122,7 +131,8 @@ impl Gate {
                 if let Some(token) = token.take_if(|_| route.about.status == StatusCode::SWITCHING_PROTOCOLS) {
                     request.extensions_mut().insert(token);
                 }
-                let mut response = crate::server::http::common::body::charge_response(route, handler(request).await);
+                let response = compressed(handler(request).await, accepts_gzip).await;
+                let mut response = crate::server::http::common::body::charge_response(route, response);
                 ignored.add_header(response.headers_mut());
                 match token
                     .filter(|_| route.about.content_type == "text/event-stream" && response.status().is_success())
@@ -135,6 +145,14 @@ impl Gate {
         };
         share(response.headers_mut(), origin);
         response
+    }
+}
+
+/// Applies `--response-compression`, which is off if `accepts_gzip` is `None`.
+async fn compressed(response: Response, accepts_gzip: Option<bool>) -> Response {
+    match accepts_gzip {
+        Some(is_accepted) => Box::pin(compression::compress(response, is_accepted)).await,
+        None => response,
     }
 }
 
@@ -213,16 +231,14 @@ pub(crate) fn check_prefix(request: &Extensions, prefix: &str) -> Result<(), Api
 pub(crate) fn presented_token(tokens: &Tokens, headers: &HeaderMap) -> Result<Token, ApiError> {
     let how = "send the header Authorization: Bearer TOKEN (quorate: --token or QUORATE_TOKEN)";
     let Some(shown) = headers.get(AUTHORIZATION) else {
-        let token = token_of_socket(headers).and_then(|token| tokens.find(&token));
-        return token.ok_or_else(|| ApiError::unauthenticated(format!("this node requires a token: {how}")));
+        let token = token_of_socket(headers).ok_or_else(|| format!("this node requires a token: {how}"));
+        return token.and_then(|token| tokens.find(&token)).map_err(ApiError::unauthenticated);
     };
     let (scheme, token) = shown.to_str().ok().and_then(|text| text.split_once(' ')).unwrap_or_default();
     if !scheme.eq_ignore_ascii_case("bearer") {
         return Err(ApiError::unauthenticated(format!("invalid Authorization header: {how}")));
     }
-    tokens
-        .find(token.trim())
-        .ok_or_else(|| ApiError::unauthenticated("unknown token: ask the node's operator for a valid one"))
+    tokens.find(token.trim()).map_err(ApiError::unauthenticated)
 }
 
 /// Extracts the token from a browser's WebSocket handshake. Browsers cannot set headers there, so they offer a

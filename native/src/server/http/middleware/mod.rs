@@ -8,6 +8,7 @@ pub(super) mod layout_version;
 pub(super) mod origin;
 pub(super) mod relay;
 pub(super) mod request_id;
+mod request_trace;
 pub(super) mod revocation;
 pub(super) mod traceparent;
 pub(super) mod unknown_fields;

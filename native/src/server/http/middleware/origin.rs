@@ -38,7 +38,7 @@ impl Origins {
         let secure = settings.tls.is_some();
         let ports = [Some(settings.listen), settings.kv_listen].into_iter().flatten().map(|address| address.port());
         let on_loopback = ports.flat_map(|port| loopback(secure, port));
-        let found_by = settings.discovery.as_ref().map(DiscoveryService::address);
+        let found_by = settings.discovery.as_ref().and_then(DiscoveryService::dns_address);
         let named = [Some(&settings.advertise), found_by].into_iter().flatten();
         let own = named.filter_map(|address| Origin::of(secure, address)).chain(on_loopback).collect();
         Self { pages: settings.pages.clone(), own, secure }

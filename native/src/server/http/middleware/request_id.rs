@@ -20,9 +20,9 @@ const DIGITS: usize = 16;
 /// Returns the id that the client sent, or else the last digits of its trace id, or else a new one.
 pub(crate) fn name(headers: &HeaderMap) -> RequestName {
     let given = headers.get(HEADER).and_then(|value| parse(value.to_str().ok()?));
-    let trace = traceparent::trace_of(headers);
-    let id = given.or_else(|| shortened(trace?)).unwrap_or_else(fresh);
-    RequestName { id, span: trace.map(|trace| Span { trace, id: fresh() }) }
+    let parent = traceparent::parent_of(headers);
+    let id = given.or_else(|| shortened(parent?.trace)).unwrap_or_else(fresh);
+    RequestName { id, span: parent.map(Span::child) }
 }
 
 /// Adds the id to a response.

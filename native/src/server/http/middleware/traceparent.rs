@@ -3,6 +3,7 @@
 
 use hyper::HeaderMap;
 use hyper::header::{HeaderName, HeaderValue};
+use quorate_core::id::TraceId;
 
 use crate::server::observability::trace::{Span, WholeTraceId};
 
@@ -13,11 +14,9 @@ const RESPONSE: &str = "traceresponse";
 const VERSION: &str = "00";
 /// The version that the specification forbids.
 const NO_VERSION: &str = "ff";
-/// The `sampled` flag is not set, because this node writes log lines and exports no spans.
-const FLAGS: &str = "00";
 
-/// Returns the trace id of a request. A malformed or repeated header counts as absent.
-pub(crate) fn trace_of(headers: &HeaderMap) -> Option<WholeTraceId> {
+/// Returns the caller's span. A malformed or repeated header counts as absent.
+pub(crate) fn parent_of(headers: &HeaderMap) -> Option<Span> {
     let mut all = headers.get_all(PARENT).iter();
     let (one, None) = (all.next()?, all.next()) else { return None };
     parse(one.to_str().ok()?)
@@ -25,23 +24,24 @@ pub(crate) fn trace_of(headers: &HeaderMap) -> Option<WholeTraceId> {
 
 /// Adds the trace id and this node's span id to a response.
 pub(crate) fn insert(headers: &mut HeaderMap, span: Span) {
-    let text = format!("{VERSION}-{}-{}-{FLAGS}", span.trace, span.id);
+    let text = format!("{VERSION}-{}-{}-{:02x}", span.trace, span.id, u8::from(span.is_sampled));
     headers.insert(RESPONSE, HeaderValue::try_from(text).expect("digits fit a header"));
 }
 
-/// Parses the trace id from `VERSION-TRACE-PARENT-FLAGS`, all in hexadecimal.
-fn parse(text: &str) -> Option<WholeTraceId> {
+/// Parses `VERSION-TRACE-PARENT-FLAGS`, all in hexadecimal.
+fn parse(text: &str) -> Option<Span> {
     let mut fields = text.trim().split('-');
     let version = digits(fields.next()?, 2)?;
     let trace = digits(fields.next()?, 32)?;
     let parent = digits(fields.next()?, 16)?;
-    digits(fields.next()?, 2)?;
+    let flags = u8::from_str_radix(digits(fields.next()?, 2)?, 16).ok()?;
     let has_known_fields = version != NO_VERSION && (version != VERSION || fields.next().is_none());
     let is_zero = |digits: &str| digits.bytes().all(|digit| digit == b'0');
     if !has_known_fields || is_zero(trace) || is_zero(parent) {
         return None;
     }
-    u128::from_str_radix(trace, 16).ok().map(WholeTraceId)
+    let (trace, id) = (u128::from_str_radix(trace, 16).ok()?, u64::from_str_radix(parent, 16).ok()?);
+    Some(Span { trace: WholeTraceId(trace), id: TraceId(id), parent: None, is_sampled: flags & 1 == 1 })
 }
 
 /// Returns the field if it consists of `count` lower-case hexadecimal digits.
@@ -82,18 +82,18 @@ mod tests {
             ("4bf92f3577b34da6a3ce929d0e0e4736", false, "a trace id alone"),
             ("", false, "nothing"),
         ] {
-            assert_eq!(parse(text), is_good.then_some(TRACE), "{about}: {text}");
+            assert_eq!(parse(text).map(|span| span.trace), is_good.then_some(TRACE), "{about}: {text}");
         }
     }
 
     #[test]
     fn two_headers_count_as_none() {
         let mut headers = HeaderMap::new();
-        assert_eq!(trace_of(&headers), None);
+        assert_eq!(parent_of(&headers), None);
         let good = HeaderValue::from_static("00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01");
         headers.append(PARENT, good.clone());
-        assert_eq!(trace_of(&headers), Some(TRACE));
+        assert_eq!(parent_of(&headers).map(|span| span.trace), Some(TRACE));
         headers.append(PARENT, good);
-        assert_eq!(trace_of(&headers), None);
+        assert_eq!(parent_of(&headers), None);
     }
 }

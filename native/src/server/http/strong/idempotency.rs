@@ -13,6 +13,8 @@ use sha2::{Digest as _, Sha256};
 use crate::server::http::App;
 use crate::server::http::common::error::ApiError;
 use crate::server::http::eventual::single_key;
+use crate::server::http::middleware::access::presented_token;
+use crate::server::security::tokens::{Source, Token};
 
 /// The header with a request's sequence number within its session.
 const IDEMPOTENCY_NUMBER: HeaderName = HeaderName::from_static("idempotency-number");
@@ -26,7 +28,7 @@ impl App {
         });
         match (single_key::idempotency_key(headers)?, number.transpose()?) {
             (Some(id), number) => {
-                let id = if self.separates_callers().await? { for_caller(id, headers) } else { id };
+                let id = if self.separates_callers().await? { self.for_caller(id, headers)? } else { id };
                 Ok(Some(StrongIdempotencyKey { id, number: number.unwrap_or(0) }))
             }
             (None, None) => Ok(None),
@@ -43,14 +45,18 @@ impl App {
         }
         Ok(self.separates_callers.load(Ordering::Relaxed))
     }
-}
 
-/// Scopes an idempotency key to the token that the access check has accepted.
-fn for_caller(RequestKey(id): RequestKey, headers: &HeaderMap) -> RequestKey {
-    let mut hash = Sha256::new_with_prefix(id.to_be_bytes());
-    match headers.get(AUTHORIZATION).and_then(|value| value.to_str().ok()?.split_once(' ')) {
-        Some((_scheme, token)) => hash.update(token.trim()),
-        None => headers.get_all(SEC_WEBSOCKET_PROTOCOL).iter().for_each(|value| hash.update(value)),
+    /// Scopes an idempotency key to the token that the access check has accepted. A JWT counts as its subject, so that a
+    /// retry may carry a refreshed one.
+    fn for_caller(&self, RequestKey(id): RequestKey, headers: &HeaderMap) -> Result<RequestKey, ApiError> {
+        let token = self.trust.tokens.as_deref().map(|tokens| presented_token(tokens, headers)).transpose()?;
+        let mut hash = Sha256::new_with_prefix(id.to_be_bytes());
+        match (token, headers.get(AUTHORIZATION).and_then(|value| value.to_str().ok()?.split_once(' '))) {
+            // No token of the file contains a space.
+            (Some(Token { source: Source::Jwt(_), name, .. }), _) => hash.update(format!("sub {name}")),
+            (_, Some((_scheme, token))) => hash.update(token.trim()),
+            (_, None) => headers.get_all(SEC_WEBSOCKET_PROTOCOL).iter().for_each(|value| hash.update(value)),
+        }
+        Ok(RequestKey(u128::from_be_bytes(*hash.finalize().first_chunk().expect("a SHA-256 has 32 bytes"))))
     }
-    RequestKey(u128::from_be_bytes(*hash.finalize().first_chunk().expect("a SHA-256 has 32 bytes")))
 }

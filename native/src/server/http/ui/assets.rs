@@ -12,12 +12,13 @@ use bytes::Bytes;
 use flate2::Compression;
 use flate2::write::GzEncoder;
 use hyper::header::{
-    ACCEPT_ENCODING, ALLOW, CACHE_CONTROL, CONTENT_ENCODING, CONTENT_SECURITY_POLICY, CONTENT_TYPE, ETAG, HeaderValue,
-    IF_NONE_MATCH, VARY, X_CONTENT_TYPE_OPTIONS,
+    ALLOW, CACHE_CONTROL, CONTENT_ENCODING, CONTENT_SECURITY_POLICY, CONTENT_TYPE, ETAG, HeaderValue, IF_NONE_MATCH,
+    VARY, X_CONTENT_TYPE_OPTIONS,
 };
 use hyper::{HeaderMap, Method, StatusCode};
 
 use crate::server::http::App;
+use crate::server::http::common::compression;
 use crate::server::http::common::error::ApiError;
 use crate::server::http::middleware::headers::list_items;
 use crate::server::page::{self, Asset};
@@ -87,12 +88,7 @@ async fn serve_asset(asset: Asset, method: &Method, path: &str, headers: &Header
 
 async fn respond(asset: Asset, request_headers: &HeaderMap) -> Response {
     let known = list_items(request_headers, IF_NONE_MATCH).any(|tag| tag.trim() == asset.etag || tag.trim() == "*");
-    let takes = |encoding: &str| {
-        list_items(request_headers, ACCEPT_ENCODING).any(|offered| {
-            let (name, weight) = offered.split_once(';').unwrap_or((offered, ""));
-            name.trim() == encoding && !matches!(weight.trim(), "q=0" | "q=0.0" | "q=0.00" | "q=0.000")
-        })
-    };
+    let takes = |encoding| compression::accepts(request_headers, encoding);
     let (bytes, encoding) = match &asset.brotli {
         Some(brotli) if takes("br") => (brotli.clone(), Some("br")),
         // Browsers accept Brotli only over TLS or from localhost.
@@ -146,6 +142,7 @@ fn packed(asset: &Asset) -> Bytes {
 #[cfg(test)]
 mod tests {
     use futures_util::FutureExt as _;
+    use hyper::header::ACCEPT_ENCODING;
     use hyper::header::HeaderName;
 
     use super::*;

@@ -52,7 +52,7 @@ fn authenticate(call: &mut Call<'_>, user: &[u8], token: &[u8]) -> Result<(), Er
     let Some(tokens) = &call.service.tokens else {
         return if user == b"default" { Ok(()) } else { Err(WRONG_TOKEN) };
     };
-    call.session.token = Some(str::from_utf8(token).ok().and_then(|token| tokens.find(token)).ok_or(WRONG_TOKEN)?);
+    call.session.token = Some(str::from_utf8(token).ok().and_then(|token| tokens.find(token).ok()).ok_or(WRONG_TOKEN)?);
     Ok(())
 }
 

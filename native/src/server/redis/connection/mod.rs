@@ -26,6 +26,7 @@ use super::state::session::Session;
 use super::state::statistics::Stopwatch;
 use crate::server::listener::{Activity, Connection, End, locked};
 use crate::server::memory::Account;
+use crate::server::observability::spans::{self, Tracer};
 use crate::server::redis::port::Port;
 use crate::server::security::tokens::TokenChanges;
 
@@ -37,7 +38,8 @@ pub(super) async fn serve(service: Arc<Service>, port: Port, connection: Connect
     let (id, activity, stop) = (client.id, Activity::new(), AtomicBool::new(false));
     let socket = Socket::new(accepted.stream, activity.clone(), Account::new(service.memory.clone()));
     let pipeline = Pipeline::new(Executor::new(&service, Session::new(client, Account::current()), socket));
-    let mut running = pin!(run(pipeline, &stop));
+    let mut running =
+        pin!(spans::scope(service.runtime.tracer.as_ref().and_then(Tracer::sample), run(pipeline, &stop)));
     // The set polls its one future only when that was woken, and not for each request.
     let mut ending = FuturesUnordered::from_iter([ends.wait(&activity, timed_out(&activity))]);
     tokio::select! {
@@ -119,7 +121,7 @@ async fn serve_requests(pipeline: &mut Pipeline<'_>, stop: &AtomicBool) -> io::R
     Err(io::ErrorKind::ConnectionAborted.into())
 }
 
-/// Applies a reload of the tokens file to the session. Returns true if its token was removed.
+/// Applies a reload of the tokens file to the session. Returns true if its token is revoked.
 fn is_revoked(changes: &mut Option<TokenChanges>, session: &mut Session) -> bool {
     changes.as_mut().zip(session.token.as_mut()).is_some_and(|(changes, token)| !changes.refresh(token))
 }

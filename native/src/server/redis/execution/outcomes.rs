@@ -1,10 +1,13 @@
-//! Records the outcome of each command in the metrics and the audit log. It reads the encoded responses, because that is
-//! all that the leader returns.
+//! Records the outcome of each command in the metrics, the audit log and its trace. It reads the encoded responses,
+//! because that is all that the leader returns.
 
 use quorate_core::transaction::StrongKey;
 
 use super::group::Label;
+use crate::epoch;
 use crate::server::observability::audit::Entry;
+use crate::server::observability::spans::{self, Attribute, Recording, ServerSpan};
+use crate::server::observability::trace::Span;
 use crate::server::redis::protocol::responses::{skip, split_line};
 use crate::server::redis::state::service::Service;
 use crate::server::redis::state::session::Session;
@@ -12,7 +15,26 @@ use crate::server::redis::state::session::Session;
 /// Records the commands with these labels. `responses` may end early if the connection is closing.
 pub(crate) fn record(service: &Service, session: &Session, labels: &[Label], responses: &[u8]) {
     service.port(session.port).statistics.sent(responses.len());
+    // The commands that complete together are sampled together.
+    if let Some(recording) = service.runtime.tracer.as_ref().and_then(|tracer| spans::replace(tracer.sample())) {
+        add_spans(&recording, session, labels, responses);
+    }
     record_each(service, session, labels, responses);
+}
+
+fn add_spans(recording: &Recording, session: &Session, labels: &[Label], mut responses: &[u8]) {
+    let start = epoch::now().saturating_sub(session.stopwatch.elapsed());
+    for label in labels {
+        if let Some(name) = label.name {
+            let (name, result) = (name.to_ascii_uppercase().replace('|', " "), outcome(responses, session.is_closing));
+            let texts =
+                [("db.operation.name", &*name), ("quorate.keyspace", session.port.name()), ("quorate.result", result)];
+            let attributes = texts.map(|(name, text)| (name, Attribute::Text(text.into()))).into();
+            let has_failed = matches!(result, "unavailable" | "unknown");
+            recording.finish(ServerSpan { span: Span::root(), name, start, attributes, has_failed });
+        }
+        responses = skip(responses);
+    }
 }
 
 fn record_each(service: &Service, session: &Session, labels: &[Label], mut responses: &[u8]) {

@@ -12,6 +12,7 @@ use quorate_core::transaction::{
 };
 use tokio::sync::{mpsc, oneshot};
 
+use crate::server::observability::spans;
 use crate::server::redis::limits::COMBINED_VALUE_BYTES_MAX;
 use crate::server::runtime::Runtime;
 
@@ -43,7 +44,8 @@ impl Combiner {
 
     /// Executes a request, together with others if it is a small unconditional put or a read of one small value.
     pub(crate) async fn execute(&self, query: StrongQuery) -> StrongReply {
-        if combinable_key(&query).is_none() {
+        // Another task could not add to the trace of a sampled request.
+        if combinable_key(&query).is_none() || spans::current().is_some() {
             return execute(&self.runtime, query).await;
         }
         let (write, (reply, receiver)) = (query.writes(), oneshot::channel());

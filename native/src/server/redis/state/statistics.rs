@@ -134,6 +134,10 @@ impl Stopwatch {
         Self(Mutex::new(Instant::now()))
     }
 
+    pub(crate) fn elapsed(&self) -> Duration {
+        crate::server::locked(&self.0).elapsed()
+    }
+
     /// Restarts it, and returns each command's share of the time.
     pub(crate) fn lap(&self, commands: usize) -> Duration {
         let now = Instant::now();

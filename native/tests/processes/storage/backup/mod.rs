@@ -5,6 +5,7 @@ mod files;
 mod gaps;
 mod mirror;
 mod revisions;
+pub(crate) mod schedule;
 mod slow_link;
 mod values;
 

@@ -211,7 +211,7 @@ impl History {
             }
             Err(error) if error.code() == Some("compacted") => (
                 None,
-                Some("Earlier revisions have been compacted: history is kept for about ten minutes at most.".into()),
+                Some("Earlier revisions have been compacted: history is kept for ten minutes by default (--strong-history).".into()),
             ),
             Err(error) => {
                 self.reads_left = 0;

@@ -1,0 +1,191 @@
+//! `quorate backup DIR --every`: backups at an interval, with retention. Only a complete backup gets a name that ends in
+//! `.full`, and only then are older ones removed.
+
+use std::fs::{self, File, TryLockError};
+use std::io::{self, BufWriter, Write};
+use std::os::unix::fs::{DirBuilderExt as _, OpenOptionsExt as _};
+use std::path::{Path, PathBuf};
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
+
+use clap::Args;
+use serde_json::json;
+use tokio::signal::unix::{SignalKind, signal};
+use tokio::time::{Instant, sleep, sleep_until};
+
+use super::save::{self, SaveError};
+use super::{amount, gap, open, target, warn};
+use crate::cli::remote::arguments::ClientArguments;
+use crate::cli::remote::error::ClientError;
+
+/// The longest wait after a run that has saved nothing.
+const RETRY_AFTER: Duration = Duration::from_mins(1);
+const LOCK: &str = ".quorate-lock";
+/// The backup in progress. After a crash, the next run overwrites it.
+const PARTIAL: &str = ".quorate-partial";
+/// The newest backup that lacks keys, until there is a complete one.
+const INCOMPLETE: &str = "quorate.incomplete";
+/// Metrics for the textfile collector of Prometheus's node exporter.
+const METRICS: &str = "quorate-backup.prom";
+
+/// The schedule of `quorate backup`.
+#[derive(Args, Clone, Copy, Debug)]
+pub struct Schedule {
+    /// Treat FILE as a directory, and write a backup to it now and at this interval, until SIGINT or SIGTERM
+    #[arg(long, value_name = "DURATION", conflicts_with = "verify", value_parser = parse_interval)]
+    pub(crate) every: Option<Duration>,
+    /// Number of backups that --every keeps
+    #[arg(long, value_name = "COUNT", requires = "every", default_value_t = 7)]
+    #[arg(value_parser = clap::value_parser!(u32).range(1..))]
+    pub(crate) keep: u32,
+}
+
+fn parse_interval(text: &str) -> Result<Duration, &'static str> {
+    let allowed = Duration::from_secs(1)..=Duration::from_hours(24 * 366);
+    let interval = humantime::parse_duration(text).ok().filter(|interval| allowed.contains(interval));
+    interval.ok_or("expected a duration from 1s to a year, for example 1h")
+}
+
+struct Job<'a> {
+    client: &'a ClientArguments,
+    prefix: &'a str,
+    directory: &'a Path,
+    every: Duration,
+    keep: usize,
+}
+
+/// Runs until a signal arrives. Fails only at startup.
+pub(crate) async fn run(
+    client: &ClientArguments,
+    prefix: &str,
+    directory: &Path,
+    (every, keep): (Duration, u32),
+    out: &mut impl Write,
+) -> Result<(), ClientError> {
+    let unusable =
+        |error| ClientError::Backup(format!("backups cannot be written to {}: {error}", directory.display()));
+    let (mut interrupt, mut terminate) = (signal(SignalKind::interrupt())?, signal(SignalKind::terminate())?);
+    let _lock = lock(directory).map_err(unusable)?;
+    let job = Job { client, prefix, directory, every, keep: keep as usize };
+    let last_success = job.backups().map_err(unusable)?.first().map_or(UNIX_EPOCH, |(time, _)| *time);
+    job.write_metrics(last_success).map_err(unusable)?;
+    tokio::select! {
+        () = job.repeat(out) => {}
+        _ = interrupt.recv() => {}
+        _ = terminate.recv() => {}
+    }
+    let _ = fs::remove_file(directory.join(PARTIAL));
+    Ok(())
+}
+
+fn lock(directory: &Path) -> io::Result<File> {
+    if directory == Path::new("-") || directory.is_file() {
+        return Err(io::Error::other("--every needs a directory"));
+    }
+    // Others may read the metrics, but not the backups.
+    fs::DirBuilder::new().recursive(true).mode(0o755).create(directory)?;
+    let file = File::create(directory.join(LOCK))?;
+    match file.try_lock() {
+        Err(TryLockError::WouldBlock) => Err(io::Error::other("another scheduled backup uses it; choose another one")),
+        locked => locked.map(|()| file).map_err(Into::into),
+    }
+}
+
+impl Job<'_> {
+    async fn repeat(&self, out: &mut impl Write) {
+        loop {
+            // A name is never reused, as after a quick restart: the file may be of another cluster.
+            while self.directory.join(file_name(SystemTime::now())).exists() {
+                sleep(Duration::from_millis(100)).await;
+            }
+            let begun = Instant::now();
+            let pause = match self.back_up(out).await {
+                Ok(()) => self.every,
+                Err(error) => {
+                    warn(format!("quorate: the backup failed, and all older ones are kept: {error}"));
+                    let _ = fs::remove_file(self.directory.join(PARTIAL));
+                    self.every.min(RETRY_AFTER)
+                }
+            };
+            sleep_until(begun + pause).await;
+        }
+    }
+
+    async fn back_up(&self, out: &mut impl Write) -> Result<(), ClientError> {
+        let (begun, partial) = (SystemTime::now(), self.directory.join(PARTIAL));
+        let unwritable =
+            |error| ClientError::Backup(format!("{} cannot be written: {error}", self.directory.display()));
+        let (cluster, id) = (self.client.connect().await?, self.client.pin().text());
+        let file = File::options().write(true).create(true).truncate(true).mode(0o600).open(&partial);
+        let saved = save::save(&cluster, id.clone(), self.prefix, BufWriter::new(file.map_err(unwritable)?)).await;
+        let (file, tail) = saved.map_err(|error| match error {
+            SaveError::Cluster(error) => error.into(),
+            SaveError::Output(error) => unwritable(error),
+        })?;
+        let path = self.directory.join(if tail.missing.is_empty() { file_name(begun) } else { INCOMPLETE.into() });
+        target::persist(file, &partial, &path).map_err(unwritable)?;
+        let summary = format!("{} saved in {}", amount(tail.keys, tail.strong_keys), path.display());
+        if !tail.missing.is_empty() {
+            gap::report(&tail.missing).into_iter().for_each(warn);
+            warn(format!("quorate: the backup is incomplete, and all older ones are kept; {summary}"));
+            return Ok(());
+        }
+        if let Err(error) = self.prune(&path, id.as_deref()).and(self.write_metrics(begun)) {
+            warn(format!(
+                "quorate: old backups or the metrics in {} were not updated: {error}",
+                self.directory.display()
+            ));
+        }
+        let counts = json!({ "file": path.display().to_string(), "keys": tail.keys, "strong_keys": tail.strong_keys });
+        // A closed standard output must not stop the backups.
+        let _ = writeln!(out, "{}", if self.client.json { counts.to_string() } else { summary });
+        Ok(())
+    }
+
+    /// Returns the files that are named like complete backups, newest first.
+    fn backups(&self) -> io::Result<Vec<(SystemTime, PathBuf)>> {
+        let mut backups = Vec::new();
+        for entry in fs::read_dir(self.directory)? {
+            let entry = entry?;
+            backups.extend(entry.file_name().to_str().and_then(time_of).map(|time| (time, entry.path())));
+        }
+        backups.sort_by(|one, other| other.cmp(one));
+        Ok(backups)
+    }
+
+    /// Removes the oldest backups of the same cluster and prefix. The new one stays, even if the clock was set back.
+    fn prune(&self, new: &Path, cluster: Option<&str>) -> io::Result<()> {
+        let is_own = |path: &PathBuf| {
+            open(path).is_ok_and(|file| file.head.cluster.as_deref() == cluster && file.head.prefix == self.prefix)
+        };
+        let older = self.backups()?.into_iter().map(|(_, path)| path).filter(|path| path != new && is_own(path));
+        let incomplete = Some(self.directory.join(INCOMPLETE)).filter(is_own);
+        older.skip(self.keep - 1).chain(incomplete).map(fs::remove_file).fold(Ok(()), Result::and)
+    }
+
+    fn write_metrics(&self, last_success: SystemTime) -> io::Result<()> {
+        let (time, every) =
+            (last_success.duration_since(UNIX_EPOCH).unwrap_or_default().as_secs(), self.every.as_secs());
+        let text = format!(
+            "# HELP quorate_backup_last_success_timestamp_seconds Start of the newest complete backup; 0 if there is none.\n\
+             # TYPE quorate_backup_last_success_timestamp_seconds gauge\n\
+             quorate_backup_last_success_timestamp_seconds {time}\n\
+             # HELP quorate_backup_interval_seconds Interval between backups.\n\
+             # TYPE quorate_backup_interval_seconds gauge\n\
+             quorate_backup_interval_seconds {every}\n"
+        );
+        let temporary = self.directory.join(format!(".{METRICS}.new"));
+        fs::write(&temporary, text).and_then(|()| fs::rename(temporary, self.directory.join(METRICS)))
+    }
+}
+
+/// Returns a name such as `quorate-20260131T023000Z.full`. It has no colons, which some file systems reject.
+fn file_name(time: SystemTime) -> String {
+    format!("quorate-{}.full", humantime::format_rfc3339_seconds(time).to_string().replace(['-', ':'], ""))
+}
+
+fn time_of(name: &str) -> Option<SystemTime> {
+    let stamp = name.strip_prefix("quorate-")?;
+    let [year, month, day, hour, minute, second] = [0..4, 4..6, 6..8, 9..11, 11..13, 13..15].map(|at| stamp.get(at));
+    let time = humantime::parse_rfc3339(&format!("{}-{}-{}T{}:{}:{}Z", year?, month?, day?, hour?, minute?, second?));
+    time.ok().filter(|time| file_name(*time) == name)
+}

@@ -1,0 +1,117 @@
+//! HTTP requests to other systems: a trace collector, a registry, an application. Each has its own connection, a
+//! timeout and a size limit.
+
+use std::path::{Path, PathBuf};
+use std::sync::Mutex;
+use std::time::Duration;
+
+use bytes::Bytes;
+use http_body_util::{BodyExt as _, Full, LengthLimitError, Limited};
+use hyper::header::{HOST, USER_AGENT};
+use hyper::http::request::Builder;
+use hyper::{Method, Request};
+use hyper_util::rt::TokioIo;
+use quorate_client::transport::tls::TlsClient;
+use quorate_client::transport::{ConnectionError, connect};
+
+use crate::server::config::HttpUrl;
+use crate::server::locked;
+
+/// The bundles of trusted certificate authorities on common systems.
+const SYSTEM_AUTHORITIES: [&str; 3] =
+    ["/etc/ssl/certs/ca-certificates.crt", "/etc/pki/tls/certs/ca-bundle.crt", "/etc/ssl/cert.pem"];
+/// The most characters of an error response that are quoted.
+const QUOTED_CHARS_MAX: usize = 200;
+
+/// An HTTP server.
+#[derive(Clone, Debug)]
+pub(crate) struct Remote {
+    pub(crate) url: HttpUrl,
+    tls: Option<TlsClient>,
+}
+
+impl Remote {
+    /// Prepares requests to a URL. HTTPS trusts `authority`, or else the system's certificate authorities.
+    pub(crate) fn new(url: HttpUrl, authority: Option<&Path>) -> Result<Self, String> {
+        if !url.is_secure {
+            return Ok(Self { url, tls: None });
+        }
+        let given = authority.map(Into::into).or_else(|| std::env::var_os("SSL_CERT_FILE").map(PathBuf::from));
+        let path = given.or_else(|| SYSTEM_AUTHORITIES.into_iter().map(PathBuf::from).find(|path| path.exists()));
+        let path = path.ok_or("this system has no certificate authorities for HTTPS: set SSL_CERT_FILE")?;
+        let tls = TlsClient::of_authority(&path).map_err(|error| error.to_string().replace(" (--tls-ca)", ""))?;
+        Ok(Self { url, tls: Some(tls) })
+    }
+
+    /// Starts a request for a path and query.
+    pub(crate) fn request(&self, method: Method, target: &str) -> Builder {
+        let agent = concat!("quorate/", env!("CARGO_PKG_VERSION"));
+        Request::builder().method(method).uri(target).header(HOST, &self.url.authority).header(USER_AGENT, agent)
+    }
+
+    /// Sends a request. Returns the body of a successful response, or the cause of the failure.
+    pub(crate) async fn send(
+        &self,
+        request: Builder,
+        body: Bytes,
+        timeout: Duration,
+        bytes_max: usize,
+    ) -> Result<Bytes, String> {
+        let request = request.body(Full::new(body)).map_err(|error| error.to_string())?;
+        let response = tokio::time::timeout(timeout, self.exchange(request, bytes_max)).await;
+        response.unwrap_or_else(|_| Err(format!("no response within {timeout:?}")))
+    }
+
+    async fn exchange(&self, request: Request<Full<Bytes>>, bytes_max: usize) -> Result<Bytes, String> {
+        let stream = connect(&self.url.endpoint, self.tls.as_ref()).await.map_err(|error| match error {
+            ConnectionError::Unreachable { source, .. } => format!("cannot connect: {source}"),
+            ConnectionError::Tls { source, .. } => format!("the TLS handshake failed: {source}"),
+            other => other.to_string(),
+        })?;
+        let handshake = hyper::client::conn::http1::handshake(TokioIo::new(stream)).await;
+        let (mut sender, connection) = handshake.map_err(|error| error.to_string())?;
+        let read = async move {
+            let response = sender.send_request(request).await.map_err(|error| format!("no HTTP response: {error}"))?;
+            let status = response.status();
+            let body = Limited::new(response.into_body(), bytes_max).collect().await.map(|body| body.to_bytes());
+            match body {
+                Ok(body) if status.is_success() => Ok(body),
+                Ok(body) => Err(format!("status {status}: {:?}", excerpt(&body))),
+                Err(_) if !status.is_success() => Err(format!("status {status}")),
+                Err(error) if error.is::<LengthLimitError>() => Err(format!("the response exceeds {bytes_max} bytes")),
+                Err(error) => Err(format!("the response is incomplete: {error}")),
+            }
+        };
+        // An error of the connection also reaches the reader.
+        let drive = async {
+            let _ = connection.await;
+            std::future::pending().await
+        };
+        tokio::select! {
+            result = read => result,
+            never = drive => never,
+        }
+    }
+}
+
+fn excerpt(body: &[u8]) -> String {
+    String::from_utf8_lossy(body).trim().chars().take(QUOTED_CHARS_MAX).collect()
+}
+
+/// Logs the first of a series of equal failures, and their end.
+#[derive(Debug, Default)]
+pub(crate) struct FailureLog(Mutex<Option<String>>);
+
+impl FailureLog {
+    /// Notes the result of an attempt to do `what`, and returns its value.
+    pub(crate) fn note<T>(&self, what: std::fmt::Arguments<'_>, result: Result<T, String>) -> Option<T> {
+        let mut last = locked(&self.0);
+        match &result {
+            Err(error) if last.as_ref() != Some(error) => tracing::warn!("cannot {what}: {error}"),
+            Ok(_) if last.is_some() => tracing::info!("able to {what} again"),
+            _ => {}
+        }
+        *last = result.as_ref().err().cloned();
+        result.ok()
+    }
+}
