@@ -255,7 +255,7 @@ fn commands_of_the_tutorial_work() {
 
 #[test]
 fn commands_that_start_a_single_node_work() {
-    for page in ["docs/audit.md", "docs/queries.md", "docs/tracing.md"] {
+    for page in ["docs/audit.md", "docs/compression.md", "docs/queries.md", "docs/tracing.md"] {
         try_page(page, &[crate::support::free_port()]);
     }
 }
@@ -270,6 +270,7 @@ fn every_page_with_commands_is_tested() {
         "backups.md",
         "change-feed.md",
         "clients.md",
+        "compression.md",
         "crdts.md",
         "monitoring.md",
         "playground.md",
