@@ -53,65 +53,65 @@ fn lines(file: &Path) -> Result<Lines<'_>, String> {
 }
 
 pub(super) fn run(AuditCommand::Verify { files, hash }: &AuditCommand, out: &mut impl Write) -> Result<(), String> {
-    let mut firsts = Vec::new();
+    let (mut chained, mut unchained) = (Vec::new(), 0_u64);
     for path in files {
-        let mut file = lines(path)?;
-        firsts.push((file.peek().and_then(|line| Link::of(&line.as_ref().ok()?.text)).map(|link| link.number), file));
-    }
-    firsts.sort_by_key(|(number, _)| *number);
-    let report = verify(firsts.into_iter().flat_map(|(_, file)| file), hash.iter().cloned().collect())?;
-    write!(out, "{report}").map_err(|error| error.to_string())
-}
-
-/// Returns a report of what was verified, or the first fault.
-fn verify<'a>(
-    mut lines: impl Iterator<Item = Result<Line<'a>, String>>,
-    mut anchors: BTreeSet<String>,
-) -> Result<String, String> {
-    // The previous line, and the link that must follow it.
-    let mut last: Option<(Line<'_>, Link)> = None;
-    let (mut first, mut chained, mut unchained) = (None, 0_u64, 0_u64);
-    while let Some(line) = lines.next().transpose()? {
-        let link = Link::of(&line.text);
-        let number = match (&link, &last) {
-            (Some(link), Some((_, expected))) if link.previous == expected.previous => {
-                if chained > 0 {
-                    expected.number
-                } else {
-                    link.number
-                }
-            }
-            (Some(link), None) => link.number,
-            (None, _) if chained == 0 => 0,
-            // A crash has cut the line short.
-            (None, Some((_, expected)))
-                if expected.prefix().as_bytes().starts_with(&line.text) && !line.text.is_empty() =>
-            {
-                expected.number
-            }
-            (_, Some((before, expected))) => return Err(describe(before, expected, &line, lines)),
-            (None, None) => unreachable!("a chained line came before"),
-        };
-        if let Some(link) = link.filter(|_| chained == 0) {
-            anchors.remove(&link.previous);
-            first = Some(link);
+        let link_of = |line: &Result<Line<'_>, String>| Link::of(&line.as_ref().ok()?.text);
+        let (mut file, mut before) = (lines(path)?, None);
+        while let Some(line) = file.next_if(|line| link_of(line).is_none()) {
+            (before, unchained) = (Some(line?), unchained + 1);
         }
-        *(if first.is_some() { &mut chained } else { &mut unchained }) += 1;
-        let next = Link::after(&line.text, number);
-        anchors.remove(&next.previous);
-        last = Some((line, next));
+        // The first link of a chain covers the line before it.
+        chained.extend(file.peek().and_then(link_of).map(|link| (link, before.map(Ok).into_iter().chain(file))));
     }
-    let (first, (_, next)) = first.zip(last).ok_or("no line has a hash: start the node with --audit-chain")?;
+    chained.sort_by_key(|(link, _)| link.number);
+    let first = chained.first().map(|(link, _)| link.clone());
+    let mut anchors: BTreeSet<String> = hash.iter().cloned().collect();
+    let end = verify(chained.into_iter().flat_map(|(_, file)| file), &mut anchors)?;
     if let Some(hash) = anchors.first() {
         return Err(format!("no line has the hash {hash}: the log was rewritten or truncated, or a file is missing"));
     }
-    let mut report = format!("{chained} lines are intact; the last has the hash {}\n", next.previous);
-    if unchained > 0 {
-        report += &format!("not checked: {unchained} lines from before the chain began\n");
-    } else if first != Link::first() {
-        report += &format!("not checked: the lines before seq {}, which these files do not have\n", first.number);
+    let mut report = match first.as_ref().zip(end) {
+        Some((first, end)) => {
+            format!(
+                "{} lines are intact; the last has the hash {}\n",
+                end.number.saturating_sub(first.number),
+                end.previous
+            )
+        }
+        None if unchained == 0 => "the log is empty\n".into(),
+        None => return Err("no line has a hash: start the node with --audit-chain".into()),
+    };
+    if let Some(Link { number, .. }) = first.filter(|first| first.number > 1) {
+        report += &format!("not checked: the lines before seq {number}, which these files do not have\n");
     }
-    Ok(report)
+    if unchained > 0 {
+        report += &format!("not checked: {unchained} lines without a hash\n");
+    }
+    write!(out, "{report}").map_err(|error| error.to_string())
+}
+
+/// Returns the link that would follow the last line, or the first fault. Removes the hashes that occur from `anchors`.
+fn verify<'a>(
+    mut lines: impl Iterator<Item = Result<Line<'a>, String>>,
+    anchors: &mut BTreeSet<String>,
+) -> Result<Option<Link>, String> {
+    // The previous line, and the link that must follow it.
+    let mut last: Option<(Line<'_>, Link)> = None;
+    while let Some(line) = lines.next().transpose()? {
+        let link = Link::of(&line.text);
+        let number = match (&link, &last) {
+            (_, None) => link.as_ref().map_or(0, |link| link.number),
+            (Some(link), Some((_, expected))) if link.previous == expected.previous => expected.number,
+            (None, Some((_, expected))) if expected.is_cut_short(&line.text) => expected.number,
+            (_, Some((before, expected))) => return Err(describe(before, expected, &line, lines)),
+        };
+        let next = Link::after(&line.text, number);
+        for known in link.iter().chain([&next]) {
+            anchors.remove(&known.previous);
+        }
+        last = Some((line, next));
+    }
+    Ok(last.map(|(_, next)| next))
 }
 
 /// Describes a line that does not follow the one before it. The later lines show which of the two is at fault.
@@ -126,7 +126,9 @@ fn describe<'a>(
     };
     let mut later = later.map_while(Result::ok).filter_map(|line| Link::of(&line.text)).peekable();
     let own = Link::after(&line.text, link.number);
-    if later.peek().is_some_and(|next| next.number == expected.number + 1 && next.previous != own.previous)
+    if link == Link::first() && line.number == 1 {
+        format!("{} starts another chain: verify the files of each separately", line.place())
+    } else if later.peek().is_some_and(|next| next.number == expected.number + 1 && next.previous != own.previous)
         && link.number == expected.number
     {
         format!("{} was changed", line.place())

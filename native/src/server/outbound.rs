@@ -6,7 +6,7 @@ use std::sync::Mutex;
 use std::time::Duration;
 
 use bytes::Bytes;
-use http_body_util::{BodyExt as _, Full, LengthLimitError, Limited};
+use http_body_util::{BodyExt as _, Collected, Full, LengthLimitError, Limited};
 use hyper::header::{HOST, USER_AGENT};
 use hyper::http::request::Builder;
 use hyper::{Method, Request};
@@ -73,7 +73,7 @@ impl Remote {
         let read = async move {
             let response = sender.send_request(request).await.map_err(|error| format!("no HTTP response: {error}"))?;
             let status = response.status();
-            let body = Limited::new(response.into_body(), bytes_max).collect().await.map(|body| body.to_bytes());
+            let body = Limited::new(response.into_body(), bytes_max).collect().await.map(Collected::to_bytes);
             match body {
                 Ok(body) if status.is_success() => Ok(body),
                 Ok(body) => Err(format!("status {status}: {:?}", excerpt(&body))),

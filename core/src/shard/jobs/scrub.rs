@@ -76,9 +76,10 @@ impl Scrub {
         }
     }
 
-    /// Returns `None` if the page has to wait for rows.
+    /// Returns `None` if the page has to wait for rows, or continues in another step.
     fn read_page<S: Storage>(&mut self, context: &mut Context<S>) -> Option<Read> {
         let mut read = core::mem::take(&mut self.read);
+        let bytes_max = read.bytes + limits::PAGE_BYTES_MAX as usize;
         for _ in Slice::all().skip(read.scans) {
             let left = limits::STEP_ROWS_MAX.saturating_sub(u32::try_from(read.rows).unwrap_or(u32::MAX));
             if left == 0 || read.corrupt >= limits::CORRUPTION_REPAIRS_MAX {
@@ -86,7 +87,10 @@ impl Scrub {
             }
             if context.has_slice(self.slice) {
                 let end = rows::bounds(self.slice).1;
-                if !context.is_loaded(|| context.prefetch_page(&self.from, end.as_ref().map(|end| &end[..]), left)) {
+                // Compressed rows are in memory although they are large, so a wait for the disk may never end the step.
+                if read.bytes >= bytes_max
+                    || !context.is_loaded(|| context.prefetch_page(&self.from, end.as_ref().map(|end| &end[..]), left))
+                {
                     self.read = read;
                     return None;
                 }

@@ -19,6 +19,8 @@ use crate::cli::remote::error::ClientError;
 
 /// The longest wait after a run that has saved nothing.
 const RETRY_AFTER: Duration = Duration::from_mins(1);
+/// The longest wait after an incomplete backup, which has scanned all data.
+const REPEAT_AFTER: Duration = Duration::from_mins(10);
 const LOCK: &str = ".quorate-lock";
 /// The backup in progress. After a crash, the next run overwrites it.
 const PARTIAL: &str = ".quorate-partial";
@@ -99,7 +101,7 @@ impl Job<'_> {
             }
             let begun = Instant::now();
             let pause = match self.back_up(out).await {
-                Ok(()) => self.every,
+                Ok(pause) => pause,
                 Err(error) => {
                     warn(format!("quorate: the backup failed, and all older ones are kept: {error}"));
                     let _ = fs::remove_file(self.directory.join(PARTIAL));
@@ -110,7 +112,8 @@ impl Job<'_> {
         }
     }
 
-    async fn back_up(&self, out: &mut impl Write) -> Result<(), ClientError> {
+    /// Returns the time from its start until the next run.
+    async fn back_up(&self, out: &mut impl Write) -> Result<Duration, ClientError> {
         let (begun, partial) = (SystemTime::now(), self.directory.join(PARTIAL));
         let unwritable =
             |error| ClientError::Backup(format!("{} cannot be written: {error}", self.directory.display()));
@@ -127,9 +130,10 @@ impl Job<'_> {
         if !tail.missing.is_empty() {
             gap::report(&tail.missing).into_iter().for_each(warn);
             warn(format!("quorate: the backup is incomplete, and all older ones are kept; {summary}"));
-            return Ok(());
+            return Ok(self.every.min(REPEAT_AFTER));
         }
-        if let Err(error) = self.prune(&path, id.as_deref()).and(self.write_metrics(begun)) {
+        let (pruned, recorded) = (self.prune(&path, id.as_deref()), self.write_metrics(begun));
+        if let Err(error) = pruned.and(recorded) {
             warn(format!(
                 "quorate: old backups or the metrics in {} were not updated: {error}",
                 self.directory.display()
@@ -138,21 +142,29 @@ impl Job<'_> {
         let counts = json!({ "file": path.display().to_string(), "keys": tail.keys, "strong_keys": tail.strong_keys });
         // A closed standard output must not stop the backups.
         let _ = writeln!(out, "{}", if self.client.json { counts.to_string() } else { summary });
-        Ok(())
+        Ok(self.every)
     }
 
-    /// Returns the files that are named like complete backups, newest first.
+    /// Returns the files that are named like complete backups, newest first. Those that a wrong clock has dated in the
+    /// future would displace the real ones, and are left alone.
     fn backups(&self) -> io::Result<Vec<(SystemTime, PathBuf)>> {
         let mut backups = Vec::new();
         for entry in fs::read_dir(self.directory)? {
             let entry = entry?;
-            backups.extend(entry.file_name().to_str().and_then(time_of).map(|time| (time, entry.path())));
+            backups.extend(
+                entry
+                    .file_name()
+                    .to_str()
+                    .and_then(time_of)
+                    .filter(|time| *time <= SystemTime::now())
+                    .map(|time| (time, entry.path())),
+            );
         }
         backups.sort_by(|one, other| other.cmp(one));
         Ok(backups)
     }
 
-    /// Removes the oldest backups of the same cluster and prefix. The new one stays, even if the clock was set back.
+    /// Removes the oldest backups of the same cluster and prefix.
     fn prune(&self, new: &Path, cluster: Option<&str>) -> io::Result<()> {
         let is_own = |path: &PathBuf| {
             open(path).is_ok_and(|file| file.head.cluster.as_deref() == cluster && file.head.prefix == self.prefix)

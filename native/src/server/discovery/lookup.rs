@@ -4,6 +4,7 @@
 use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
+use std::time::{Duration, Instant};
 
 use quorate_core::id::{Address, NodeId};
 use quorate_core::membership::Membership;
@@ -17,11 +18,15 @@ use crate::server::locked;
 
 /// The most nodes whose state is remembered.
 const UNCLUSTERED_MAX: usize = 1_024;
+/// The time in which a listed node that belongs to a cluster can respond before the initial nodes bootstrap another.
+const GRACE: Duration = Duration::from_secs(5);
 
 pub(super) struct Lookup {
     shared: Arc<Shared>,
     /// The join request of the current step, and whether this node has data or peers.
     wanted: Option<(Reach, bool)>,
+    /// The time since which this node would bootstrap, as far as the other initial nodes are concerned.
+    due_since: Option<Instant>,
 }
 
 struct Shared {
@@ -34,13 +39,15 @@ struct Shared {
     bootstraps: AtomicBool,
     /// The nodes whose last join request showed that they have no cluster.
     unclustered: Mutex<BTreeSet<NodeId>>,
+    /// The time of the first response of the registry.
+    first_listed: Mutex<Option<Instant>>,
     /// What the log last said that this node waits for.
     logged: Mutex<String>,
 }
 
 impl Lookup {
     pub(super) fn new(settings: &Settings) -> Option<Self> {
-        let (is_in_flight, bootstraps, unclustered, logged) = Default::default();
+        let (is_in_flight, bootstraps, unclustered, first_listed, logged) = Default::default();
         let has_initial_nodes = !settings.initial_nodes.is_empty();
         let shared = Shared {
             registry: Registry::of(settings)?,
@@ -51,13 +58,14 @@ impl Lookup {
             is_in_flight,
             bootstraps,
             unclustered,
+            first_listed,
             logged,
         };
-        Some(Self { shared: Arc::new(shared), wanted: None })
+        Some(Self { shared: Arc::new(shared), wanted: None, due_since: None })
     }
 
-    pub(super) fn allow_bootstrap(&self) {
-        self.shared.bootstraps.store(true, Ordering::Relaxed);
+    pub(super) fn bootstraps(&self) -> bool {
+        self.shared.bootstraps.load(Ordering::Relaxed)
     }
 
     /// Observes a join request. Returns false for this node's own, unless it is to bootstrap: a stale entry may lead here.
@@ -68,10 +76,11 @@ impl Lookup {
         } else if unclustered.len() < UNCLUSTERED_MAX {
             unclustered.insert(join.member.node.clone());
         }
-        join.member.address != self.shared.advertise || self.shared.bootstraps.load(Ordering::Relaxed)
+        join.member.address != self.shared.advertise || self.bootstraps()
     }
 
-    pub(super) fn queue(&mut self, join: &JoinRequest, reach: Reach) {
+    pub(super) fn queue(&mut self, join: &JoinRequest, is_due: bool, reach: Reach) {
+        self.due_since = is_due.then(|| self.due_since.unwrap_or_else(Instant::now));
         self.wanted = Some((reach, join.established));
     }
 
@@ -82,14 +91,14 @@ impl Lookup {
         if is_established && members.len() <= 1 || self.shared.is_in_flight.swap(true, Ordering::Relaxed) {
             return;
         }
-        let shared = self.shared.clone();
+        let (shared, due_since) = (self.shared.clone(), self.due_since);
         runtime.spawn(async move {
             let entries = shared.registry.others().await;
             shared.is_in_flight.store(false, Ordering::Relaxed);
             let Some(mut entries) = entries else { return };
             if is_established {
                 entries.retain(|entry| entry.node.as_ref().is_none_or(|node| members.contains(node)));
-            } else if shared.decide_bootstrap(&entries) {
+            } else if shared.decide_bootstrap(&entries, due_since) {
                 return reach(shared.advertise.clone());
             }
             entries.into_iter().for_each(|entry| reach(entry.address));
@@ -98,16 +107,19 @@ impl Lookup {
 }
 
 impl Shared {
-    /// The only initial node bootstraps once every listed node has reported that it has no cluster. A silent one may
-    /// belong to the cluster that this node was part of before it lost its disk.
-    fn decide_bootstrap(&self, entries: &[Entry]) -> bool {
+    /// Bootstraps once every listed node has reported that it has no cluster. A silent one may belong to the cluster that
+    /// the initial nodes were part of before they lost their disks, or its entry may be stale. Several nodes rarely lose
+    /// their disks together, so they wait only for a while.
+    fn decide_bootstrap(&self, entries: &[Entry], due_since: Option<Instant>) -> bool {
         let unclustered = locked(&self.unclustered);
         let awaited = entries.iter().find(|entry| entry.node.as_ref().is_none_or(|node| !unclustered.contains(node)));
+        let contacted_for = locked(&self.first_listed).get_or_insert_with(Instant::now).elapsed();
+        let has_waited = due_since.is_some_and(|since| since.elapsed().min(contacted_for) >= GRACE);
+        if awaited.is_none() && (self.is_only_initial_node || due_since.is_some()) || has_waited {
+            self.bootstraps.store(true, Ordering::Relaxed);
+            return true;
+        }
         let note = match awaited {
-            None if self.is_only_initial_node => {
-                self.bootstraps.store(true, Ordering::Relaxed);
-                return true;
-            }
             Some(Entry { address, .. }) if self.is_only_initial_node => {
                 format!("not bootstrapping while the registry lists {address}; if that node is gone, remove its entry")
             }

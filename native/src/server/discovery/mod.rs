@@ -72,15 +72,15 @@ impl Discovery {
 
     /// Resolves the seed `address` and calls `reach` for each node behind it, immediately or after a lookup.
     pub(crate) fn resolve(&mut self, address: Address, envelope: &Envelope, reach: impl Fn(Address) + Send + 'static) {
-        if self.initial_nodes.as_mut().is_some_and(|initial_nodes| initial_nodes.should_bootstrap(envelope)) {
-            self.registry.iter().for_each(Lookup::allow_bootstrap);
+        let is_due = self.initial_nodes.as_mut().is_some_and(|initial_nodes| initial_nodes.should_bootstrap(envelope));
+        if self.registry.as_ref().map_or(is_due, |registry| envelope.cluster.is_none() && registry.bootstraps()) {
             reach(self.advertise.clone());
         } else if self.service.as_ref().is_none_or(|service| *service.address() != address) {
             reach(address);
         } else if let Some(registry) = &mut self.registry {
             // No polls: a stale entry may lead to another cluster, which would then count as a foreign seed.
             if let Some(join) = join_request(envelope) {
-                registry.queue(join, Box::new(reach));
+                registry.queue(join, is_due, Box::new(reach));
             }
         } else {
             self.query_dns(address, Box::new(reach));

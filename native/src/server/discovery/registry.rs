@@ -63,7 +63,7 @@ impl Registry {
         self.call(Method::PUT, "/v1/agent/service/register", Some(service)).await
     }
 
-    /// Removes this node's entry. A failure is only logged, because a stale entry is harmless.
+    /// Removes this node's entry. A failure is only logged, because nodes tolerate stale entries.
     pub(crate) async fn deregister(&self) {
         let (method, target, body) = match self.settings.kind {
             RegistryKind::Consul => (Method::PUT, format!("/v1/agent/service/deregister/{}", self.id()), None),

@@ -33,8 +33,13 @@ impl Link {
     }
 
     /// Returns the text with which a line starts.
-    pub(crate) fn prefix(&self) -> String {
+    fn prefix(&self) -> String {
         format!(r#"{{"prev":"{}","seq":{},"#, self.previous, self.number)
+    }
+
+    /// Returns true for a line that a crash has ended within this link.
+    pub(crate) fn is_cut_short(&self, line: &[u8]) -> bool {
+        !line.is_empty() && self.prefix().as_bytes().starts_with(line)
     }
 
     /// Parses the start of a line.
@@ -54,12 +59,12 @@ impl Link {
 pub(super) struct Chain {
     /// The link of the next line.
     pub(super) next: Link,
-    /// A file beside the log with a copy of `next`, for a restart after the log was rotated.
+    /// A file beside the log with a copy of `next`, for a restart after the log was rotated or cut.
     saved: File,
 }
 
 impl Chain {
-    /// Continues after the last line of a log, or else after the line that was last written to it.
+    /// Continues after the line that was last written to a log.
     pub(super) fn resume(log: &Path) -> io::Result<Self> {
         if !log.metadata().map_or(true, |file| file.is_file()) {
             return Err(io::Error::other("it must be a regular file"));
@@ -67,11 +72,13 @@ impl Chain {
         let path = log.with_file_name(format!(".{}.chain", log.file_name().unwrap_or_default().display()));
         let saved = File::options().write(true).create(true).truncate(false).mode(0o600).open(&path)?;
         let known = Link::of(&std::fs::read(&path)?).unwrap_or_else(Link::first);
-        let next = match last_line(log)? {
-            Some(line) => {
-                Link::after(&line, Link::of(&line).map_or(known.number.saturating_sub(1), |link| link.number))
-            }
-            None => known,
+        let next = match last_line(log)?.map(|line| (Link::of(&line), line)) {
+            // After a crash the copy may be behind.
+            Some((Some(link), line)) if link.number >= known.number => Link::after(&line, link.number),
+            Some((None, line)) if known.is_cut_short(&line) => Link::after(&line, known.number),
+            Some((None, line)) => Link::after(&line, known.number.saturating_sub(1)),
+            // If lines were lost or removed since, the gap must show.
+            Some((Some(_), _)) | None => known,
         };
         let chain = Self { next, saved };
         chain.save();

@@ -10,7 +10,7 @@ use hyper::header::CONTENT_TYPE;
 use quorate_core::broadcast::{QueryId, UserEvent};
 use quorate_core::id::{EventName, NodeId};
 use quorate_core::limits::EVENT_BYTES_MAX;
-use serde::de::IgnoredAny;
+use serde_json::value::RawValue;
 use tokio::runtime::Handle;
 use tokio::sync::{broadcast, mpsc};
 
@@ -89,7 +89,7 @@ impl Handler {
         if body.is_empty() {
             return Ok(NULL);
         }
-        serde_json::from_slice::<IgnoredAny>(&body).map_err(|error| format!("its body is not JSON: {error}"))?;
+        serde_json::from_slice::<&RawValue>(&body).map_err(|error| format!("its body is not JSON: {error}"))?;
         Ok(body)
     }
 }

@@ -143,7 +143,7 @@ impl ControlMachine {
                     (None, Ok(_)) => {}
                 },
                 Output::Heard(Notification::Event { event, is_late }) => {
-                    self.applications.deliver_event(event, is_late)
+                    self.applications.deliver_event(event, is_late);
                 }
                 Output::Heard(Notification::Question { from, id, name, payload, timeout }) => {
                     self.applications.deliver_query(IncomingQuery { from, id, name, payload, timeout });

@@ -179,6 +179,11 @@ fn nodes_form_one_cluster_and_keep_it(program: &'static str) {
     a.start(&[]);
     wait_cluster(&[&a, &b, &c]);
     assert_eq!(a.read("key").json()["value"], 1);
+
+    // All initial nodes of another list are new, and must join the listed members.
+    let mut new = ["x", "y"].map(|id| registry.node(id, &["--initial-nodes=x,y"]));
+    new.iter_mut().for_each(|node| node.start(&[]));
+    wait_cluster(&[&a, &b, &c, &new[0], &new[1]]);
 }
 
 #[test]

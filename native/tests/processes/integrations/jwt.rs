@@ -181,6 +181,8 @@ fn expiry_and_key_removal_end_streams_and_connections_without_a_restart() {
     node.wait_log("keeping the previous configuration");
     assert_eq!(send(&node, new, "GET", "/api/v1/whoami").status, 200);
 
+    assert!(is_revoked_after(new, &|| drop(issuer.publish(&[]))), "only a key for encryption is left");
+
     // On a busy machine a token may expire before it is used, so later ones last longer.
     let mut seconds = 2;
     wait_until("a token expires while it is in use", || {

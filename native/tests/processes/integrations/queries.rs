@@ -1,5 +1,6 @@
 //! Applications respond to the cluster's queries.
 
+use axum::body::Bytes;
 use axum::http::StatusCode;
 use serde_json::{Value, json};
 
@@ -11,7 +12,7 @@ fn a_handler_gives_its_node_s_response_or_else_the_node_is_missing() {
     let application = Server::start(|path, body| match path {
         "/echo" => Some((StatusCode::OK, body)),
         "/empty" => Some((StatusCode::NO_CONTENT, "".into())),
-        "/text" => Some((StatusCode::OK, "hello".into())),
+        "/text" => Some((StatusCode::OK, Bytes::from_static(b"\"\xff\""))),
         "/large" => Some((StatusCode::OK, json!("x".repeat(8_191)).to_string().into())),
         "/fails" => Some((StatusCode::INTERNAL_SERVER_ERROR, "{}".into())),
         _ => None,

@@ -27,6 +27,7 @@ fn write(node: &Node, count: usize) {
 fn the_chain_continues_across_rotations_restarts_and_crashes() {
     let root = tempfile::tempdir().expect("a directory");
     let log = write_file(&root, "audit", "{\"before\":\"the chain\"}\n");
+    write_file(&root, "audit.4", "{}\n{}\n");
     let rotate = |name: &str| fs::rename(&log, root.path().join(name)).expect("moves");
     let mut node = Node::started(root.path(), "a", &["--audit-log", &log, "--audit-chain"]);
     write(&node, 8);
@@ -43,8 +44,11 @@ fn the_chain_continues_across_rotations_restarts_and_crashes() {
     node.start_and_wait(&[]);
     write(&node, 2);
     node.terminate();
-    let (code, report) = verify(&root, &["audit", "audit.2", "audit.3"]);
-    assert!(code == 0 && report.contains("15 lines are intact") && report.contains("1 lines from before"), "{report}");
+    let (code, report) = verify(&root, &["audit", "audit.2", "audit.3", "audit.4"]);
+    assert!(
+        code == 0 && report.contains("15 lines are intact") && report.contains("3 lines without a hash"),
+        "{report}"
+    );
     let (code, report) = verify(&root, &["audit"]);
     assert!(code == 0 && report.contains("not checked: the lines before seq 11"), "{report}");
     let (code, report) = verify(&root, &["audit.3", "audit"]);
@@ -56,6 +60,7 @@ fn the_first_changed_missing_or_reordered_line_is_named() {
     let root = tempfile::tempdir().expect("a directory");
     let log = write_file(&root, "audit", "");
     let mut node = Node::started(root.path(), "a", &["--audit-log", &log, "--audit-chain"]);
+    assert_eq!(verify(&root, &["audit"]), (0, "the log is empty\n".into()));
     write(&node, 6);
     node.terminate();
     let lines: Vec<String> = fs::read_to_string(&log).expect("reads").lines().map(Into::into).collect();
@@ -73,7 +78,7 @@ fn the_first_changed_missing_or_reordered_line_is_named() {
         (|lines| lines.swap(2, 3), "line 3 of copy is reordered"),
         (|lines| lines.insert(3, lines[2].clone()), "line 4 of copy is reordered or repeated"),
         (|lines| drop(lines.pop()), "rewritten or truncated"),
-        (Vec::clear, "no line has a hash"),
+        (Vec::clear, "rewritten or truncated"),
     ];
     assert_eq!(verify(&root, &["audit", "--hash", &last]).0, 0);
     for (edit, expected) in cases {
@@ -83,4 +88,10 @@ fn the_first_changed_missing_or_reordered_line_is_named() {
         let (code, report) = verify(&root, &["copy", "--hash", &last]);
         assert!(code == 1 && report.contains(expected), "{expected}: {report}");
     }
+
+    // A restart hides neither a line that a full disk has lost, nor one that was removed.
+    write_file(&root, "audit", &(lines[..5].join("\n") + "\n"));
+    node.start_and_wait(&[]);
+    write(&node, 1);
+    assert!(verify(&root, &["audit"]).1.contains("missing before line 6"));
 }

@@ -1,6 +1,6 @@
 //! Exports spans over OTLP/HTTP. They wait in a bounded queue, so that a slow collector delays no request.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, VecDeque};
 use std::ops::Range;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -41,7 +41,7 @@ pub(crate) enum Attribute {
 pub(super) struct Exporter {
     collector: Remote,
     resource: Resource,
-    queue: Mutex<Vec<OtlpSpan>>,
+    queue: Mutex<VecDeque<OtlpSpan>>,
     /// Held during an export, so that the one at shutdown waits for it.
     exporting: tokio::sync::Mutex<()>,
     dropped: IntCounter,
@@ -78,7 +78,7 @@ impl Exporter {
         }
         let ServerSpan { span, name, start, attributes, has_failed } = server;
         let (attributes, status) = (attributes.into_iter().map(key_value).collect(), has_failed.then(|| failure("")));
-        queue.push(OtlpSpan { name, attributes, status, ..otlp_span(span, SpanKind::Server, start..end) });
+        queue.push_back(OtlpSpan { name, attributes, status, ..otlp_span(span, SpanKind::Server, start..end) });
         queue.extend(peers.iter().map(|(node, peer)| {
             let attributes = [
                 ("quorate.peer", Attribute::Text(node.to_string())),
@@ -96,13 +96,22 @@ impl Exporter {
     /// Exports the queued spans. Those that the collector does not accept are dropped.
     pub(super) async fn flush(&self) {
         let _alone = self.exporting.lock().await;
-        let mut spans = std::mem::take(&mut *locked(&self.queue)).into_iter();
-        while spans.len() > 0 {
-            let batch: Vec<_> = spans.by_ref().take(BATCH_MAX).collect();
-            let (count, result) = (batch.len(), self.post(batch).await);
-            match self.failures.note(format_args!("export spans to {}", self.collector.url), result) {
-                Some(rejected) => self.dropped.inc_by(rejected.min(count as u64)),
-                None => return self.dropped.inc_by((count + spans.len()) as u64),
+        loop {
+            let batch: Vec<_> = {
+                let mut queue = locked(&self.queue);
+                let count = queue.len().min(BATCH_MAX);
+                queue.drain(..count).collect()
+            };
+            let count = batch.len() as u64;
+            if count == 0 {
+                return;
+            }
+            let result = self.post(batch).await;
+            let rejected = self.failures.note(format_args!("export spans to {}", self.collector.url), result);
+            self.dropped.inc_by(rejected.unwrap_or(count).min(count));
+            // Waiting for more makes fewer requests.
+            if count < BATCH_MAX as u64 {
+                return;
             }
         }
     }

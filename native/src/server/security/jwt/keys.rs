@@ -60,12 +60,9 @@ pub(super) fn parse(text: &str) -> Result<Vec<Key>, String> {
     let keys = numbered.filter_map(|(jwk, number)| jwk.key().map_err(|why| format!("key {number} {why}")).transpose());
     match keys.collect::<Result<Vec<_>, _>>()? {
         keys if keys.len() > KEYS_MAX => Err(format!("it has more than {KEYS_MAX} keys: remove the retired ones")),
-        keys if keys.is_empty() && !set.keys.is_empty() => Err(NO_KEYS.into()),
         keys => Ok(keys),
     }
 }
-
-pub(super) const NO_KEYS: &str = "it has no signature key for RS256, ES256 or EdDSA: add the issuer's public key";
 
 impl Jwk {
     fn key(&self) -> Result<Option<Key>, String> {

@@ -59,7 +59,9 @@ impl Jwt {
         jwt.reload()?;
         // Later, an empty set revokes all tokens.
         if jwt.keys.borrow().is_empty() {
-            return Err(jwt.invalid_file(keys::NO_KEYS));
+            return Err(
+                jwt.invalid_file("it has no signature key for RS256, ES256 or EdDSA: add the issuer's public key")
+            );
         }
         let jwt = Arc::new(jwt);
         tokio::spawn(reload::follow(Arc::downgrade(&jwt)));

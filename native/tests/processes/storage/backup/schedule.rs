@@ -74,10 +74,18 @@ fn an_incomplete_backup_removes_nothing_and_is_not_a_success() {
     let directory = cluster.nodes[0].directory.with_extension("backups");
     let (_process, count) = schedule(&cluster.nodes[0], &directory, "1");
     wait_until("a run completes", || count("saved") > 0);
+    // A backup that a wrong clock has dated must neither count nor be removed.
+    let future = directory.join("quorate-29990101T000000Z.full");
+    wait_until("it is copied", || fs::copy(&backups(&directory)[0], &future).is_ok());
     cluster.nodes[1].kill();
     wait_until("a run is incomplete", || count("the backup is incomplete") > 0);
     let kept = backups(&directory);
-    assert!(kept.len() == 1 && verify(&kept[0]).is_ok() && verify(&directory.join("quorate.incomplete")).is_err());
+    assert!(
+        kept.len() == 2
+            && kept[1] == future
+            && verify(&kept[0]).is_ok()
+            && verify(&directory.join("quorate.incomplete")).is_err()
+    );
     cluster.restart(1);
     wait_until("a complete one replaces both", || !kept[0].exists() && !directory.join("quorate.incomplete").exists());
 }
