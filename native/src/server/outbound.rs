@@ -1,7 +1,6 @@
 //! HTTP requests to other systems: a trace collector, a registry, an application. Each has its own connection, a
 //! timeout and a size limit.
 
-use std::path::{Path, PathBuf};
 use std::sync::Mutex;
 use std::time::Duration;
 
@@ -11,38 +10,15 @@ use hyper::header::{HOST, USER_AGENT};
 use hyper::http::request::Builder;
 use hyper::{Method, Request};
 use hyper_util::rt::TokioIo;
-use quorate_client::transport::tls::TlsClient;
 use quorate_client::transport::{ConnectionError, connect};
 
-use crate::server::config::HttpUrl;
+use crate::server::config::Remote;
 use crate::server::locked;
 
-/// The bundles of trusted certificate authorities on common systems.
-const SYSTEM_AUTHORITIES: [&str; 3] =
-    ["/etc/ssl/certs/ca-certificates.crt", "/etc/pki/tls/certs/ca-bundle.crt", "/etc/ssl/cert.pem"];
 /// The most characters of an error response that are quoted.
 const QUOTED_CHARS_MAX: usize = 200;
 
-/// An HTTP server.
-#[derive(Clone, Debug)]
-pub(crate) struct Remote {
-    pub(crate) url: HttpUrl,
-    tls: Option<TlsClient>,
-}
-
 impl Remote {
-    /// Prepares requests to a URL. HTTPS trusts `authority`, or else the system's certificate authorities.
-    pub(crate) fn new(url: HttpUrl, authority: Option<&Path>) -> Result<Self, String> {
-        if !url.is_secure {
-            return Ok(Self { url, tls: None });
-        }
-        let given = authority.map(Into::into).or_else(|| std::env::var_os("SSL_CERT_FILE").map(PathBuf::from));
-        let path = given.or_else(|| SYSTEM_AUTHORITIES.into_iter().map(PathBuf::from).find(|path| path.exists()));
-        let path = path.ok_or("this system has no certificate authorities for HTTPS: set SSL_CERT_FILE")?;
-        let tls = TlsClient::of_authority(&path).map_err(|error| error.to_string().replace(" (--tls-ca)", ""))?;
-        Ok(Self { url, tls: Some(tls) })
-    }
-
     /// Starts a request for a path and query.
     pub(crate) fn request(&self, method: Method, target: &str) -> Builder {
         let agent = concat!("quorate/", env!("CARGO_PKG_VERSION"));

@@ -7,8 +7,8 @@ use quorate_core::broadcast::HEALTH;
 use quorate_core::id::EventName;
 
 use super::options::Options;
+use super::remote::Remote;
 use super::urls::{DiscoveryService, HttpUrl, RegistryKind};
-use crate::server::outbound::Remote;
 use crate::text;
 
 /// The default of `--trace-sample-ratio`.

@@ -5,6 +5,7 @@ mod integrations;
 mod live;
 mod options;
 mod pages;
+mod remote;
 mod settings;
 mod sources;
 mod units;
@@ -16,6 +17,7 @@ pub(crate) use integrations::{JwtSettings, RegistrySettings};
 pub use live::{Running, Sources};
 pub use options::{LogFormat, Options, PeerCompression, StorageCompression, StorageKind};
 pub use pages::PageRights;
+pub(crate) use remote::Remote;
 pub(crate) use settings::{REDIS_EVENTUAL_PORT_TAG, REDIS_PORT_TAG, is_self};
 pub use settings::{Settings, SettingsError, TlsFiles, connection_threads};
 pub use sources::{SourceError, from_environment, from_file};
@@ -23,9 +25,9 @@ pub(crate) use sources::{environment_warnings, with_normalized_lists};
 pub(crate) use units::parse_strategy;
 pub use units::{Durability, DurationSetting, Endpoint, Origin, Size, Timeout, UnitError};
 pub(crate) use units::{list_items, parse_endpoint};
+pub(crate) use urls::RegistryKind;
+pub use urls::{DiscoveryService, HttpUrl};
 pub(crate) use variables::path_without_line_end;
 
 #[doc(hidden)]
 pub use crate::aliases::server_config::*;
-pub(crate) use urls::RegistryKind;
-pub use urls::{DiscoveryService, HttpUrl};

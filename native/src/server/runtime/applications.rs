@@ -16,8 +16,8 @@ use tokio::sync::{broadcast, mpsc};
 
 use super::ReceivedEvent;
 use super::input::ControlInput;
-use crate::server::config::Settings;
-use crate::server::outbound::{FailureLog, Remote};
+use crate::server::config::{Remote, Settings};
+use crate::server::outbound::FailureLog;
 
 /// The response that only confirms the receipt of a query.
 const NULL: Bytes = Bytes::from_static(b"null");

@@ -1,6 +1,5 @@
 //! The credentials that a node loads from files: TLS certificates and access tokens. `http` and `peer` enforce them.
 
 mod certificate;
-pub(crate) mod jwt;
 pub mod tls;
 pub mod tokens;

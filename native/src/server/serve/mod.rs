@@ -31,8 +31,8 @@ use crate::server::process::{descriptors, memory};
 use crate::server::redis::{self, Port, Service};
 use crate::server::runtime::restart;
 use crate::server::runtime::{Runtime, RuntimeError};
-use crate::server::security::jwt::Jwt;
 use crate::server::security::tls::{Tls, TlsError};
+use crate::server::security::tokens::jwt::Jwt;
 use crate::server::security::tokens::{Tokens, TokensError};
 use crate::server::storage::{OpenError, Store};
 

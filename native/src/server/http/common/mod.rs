@@ -1,7 +1,6 @@
 //! Request parsing and response formatting that all routes share.
 
 pub(super) mod body;
-pub(super) mod compression;
 pub(super) mod content_encoding;
 pub(super) mod convert;
 pub(super) mod error;

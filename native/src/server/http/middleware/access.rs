@@ -18,12 +18,13 @@ use hyper::{HeaderMap, Method, StatusCode};
 use prometheus::IntCounter;
 use quorate_core::id::Key;
 
+use super::compression;
 use super::headers::list_items;
 use super::origin::Sender;
 use super::request_trace::RequestTrace;
 use super::{audit, cluster_id, request_id, unknown_fields};
 use crate::server::http::common::error::ApiError;
-use crate::server::http::common::{compression, event_source};
+use crate::server::http::common::event_source;
 use crate::server::http::spec::route::{Access, Route};
 use crate::server::http::spec::schema::Field;
 use crate::server::http::{App, InFlight};

@@ -3,6 +3,7 @@
 pub(super) mod access;
 pub(super) mod audit;
 pub(super) mod cluster_id;
+pub(super) mod compression;
 pub(super) mod headers;
 pub(super) mod layout_version;
 pub(super) mod origin;

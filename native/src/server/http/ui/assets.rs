@@ -18,8 +18,8 @@ use hyper::header::{
 use hyper::{HeaderMap, Method, StatusCode};
 
 use crate::server::http::App;
-use crate::server::http::common::compression;
 use crate::server::http::common::error::ApiError;
+use crate::server::http::middleware::compression;
 use crate::server::http::middleware::headers::list_items;
 use crate::server::page::{self, Asset};
 

@@ -19,9 +19,9 @@ use prost::Message as _;
 use quorate_core::id::NodeId;
 
 use super::{PeerSpan, ServerSpan, Span};
-use crate::server::config::Settings;
+use crate::server::config::{Remote, Settings};
 use crate::server::locked;
-use crate::server::outbound::{FailureLog, Remote};
+use crate::server::outbound::FailureLog;
 
 /// The most spans that wait for export. Each takes about 1 KiB.
 const QUEUE_MAX: usize = 8_192;

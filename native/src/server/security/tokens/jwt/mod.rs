@@ -12,7 +12,7 @@ use serde_json::{Map, Value};
 use tokio::sync::watch;
 
 use self::keys::Key;
-use super::tokens::{Grant, Prefixes, Role, Source, Token};
+use super::{Grant, Prefixes, Role, Source, Token};
 use crate::server::config::JwtSettings;
 use crate::server::process::reload::{self, Reload};
 use crate::{epoch, text};

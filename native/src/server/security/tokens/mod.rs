@@ -1,6 +1,8 @@
 //! Clients' access tokens and their permissions, from a file that is reloaded while the node runs. Only hashes are
 //! retained, so no token can be read from the process's memory.
 
+pub(crate) mod jwt;
+
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -13,7 +15,7 @@ use sha2::{Digest as _, Sha256};
 use subtle::{ConditionallySelectable as _, ConstantTimeEq as _};
 use tokio::sync::watch;
 
-use super::jwt::{Jwt, Validity};
+use self::jwt::{Jwt, Validity};
 use crate::server::process::reload::{self, Reload};
 use crate::text;
 
@@ -36,7 +38,7 @@ pub enum Role {
 }
 
 impl Role {
-    pub(super) fn named(name: &str) -> Option<Self> {
+    fn named(name: &str) -> Option<Self> {
         match name {
             "read" => Some(Self::Read),
             "write" => Some(Self::Write),
@@ -58,7 +60,7 @@ impl fmt::Display for Role {
 
 /// The key prefixes that a token may access.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Prefixes(pub(super) Arc<[String]>);
+pub struct Prefixes(Arc<[String]>);
 
 impl Prefixes {
     /// Returns the prefixes.

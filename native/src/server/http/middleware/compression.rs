@@ -12,7 +12,7 @@ use hyper::HeaderMap;
 use hyper::header::{ACCEPT_ENCODING, CONTENT_ENCODING, CONTENT_LENGTH, CONTENT_TYPE, HeaderValue, VARY};
 use tokio::sync::Semaphore;
 
-use crate::server::http::middleware::headers::list_items;
+use super::headers::list_items;
 use crate::server::memory::Account;
 
 /// The size from which a response is compressed.
