@@ -41,6 +41,12 @@ struct DottedWrite {
     acknowledged: bool,
 }
 
+impl DottedWrite {
+    fn covers(&self, dot: Dot) -> bool {
+        self.dot == dot || self.replaces.as_ref().is_some_and(|replaces| replaces.covers(dot))
+    }
+}
+
 /// Checks all client operations and the final state.
 pub(crate) fn check(operations: &[Operation], left: &[FinalState]) -> Verdict {
     let dotted_writes = dotted_writes(operations);
@@ -220,7 +226,8 @@ fn dotted_writes(operations: &[Operation]) -> BTreeMap<usize, DottedWrite> {
 }
 
 /// Returns the writes without a context whose inferred dot may be another's. Such a write gets its dot before it reads,
-/// so it may supersede a concurrent write with a context that got a later dot from the same actor.
+/// so it may inherit later dots of the same actor from a concurrent write with a context: that write's own, and those
+/// of other keys that its context covers.
 fn overtaken(operations: &[Operation], dotted_writes: &BTreeMap<usize, DottedWrite>) -> Vec<usize> {
     let writes = dotted_writes.iter().map(|(index, write)| (*index, &operations[*index], write));
     let (blind, mut others): (Vec<_>, Vec<_>) =
@@ -231,7 +238,7 @@ fn overtaken(operations: &[Operation], dotted_writes: &BTreeMap<usize, DottedWri
         let later = &others[others.partition_point(|(_, other, _)| other.returned_us < own.invoked_us)..];
         let near = later.iter().take_while(|(_, other, _)| other.returned_us <= own.returned_us + longest_us);
         let mut concurrent = near.filter(|(_, other, _)| other.key == own.key && other.invoked_us <= own.returned_us);
-        write.acknowledged && concurrent.any(|(.., other)| !other.acknowledged || other.dot == write.dot)
+        write.acknowledged && concurrent.any(|(.., other)| !other.acknowledged || other.covers(write.dot))
     };
     blind.into_iter().filter(is_overtaken).map(|(index, ..)| index).collect()
 }
@@ -368,6 +375,17 @@ mod tests {
             let first = violations.first().and_then(|text| text.split(':').next());
             assert_eq!(first, is_duplicate.then_some("DotsAreUnique"), "{violations:#?}");
         }
+    }
+
+    #[test]
+    fn a_write_without_a_context_may_inherit_the_dot_of_another_key() {
+        // The second write has dot 2, and the third has dot 4. Dot 3 belongs to another key.
+        let second = Operation { returned_us: 3_900, ..put(2, None, &[1, 2, 3]) };
+        let operations = [put(1, None, &[1]), second, put(3, Some(&[1]), &[1, 3, 4])];
+        let (node, key) = ("node-1".into(), "cart".into());
+        let left = FinalState { node, key, values: texts(&[2, 3]), context: context(&[1, 2, 3, 4]) };
+        let Verdict { violations, unknown_dots } = super::check(&operations, &[left]);
+        assert_eq!((violations, unknown_dots), (vec![], 1));
     }
 
     #[test]
