@@ -17,13 +17,12 @@ use axum::Router;
 use axum::extract::{Path, State};
 use axum::http::StatusCode;
 use axum::routing::get;
+use axum::serve::ListenerExt as _;
 use bytes::Bytes;
 use clap::Parser;
-use futures_util::StreamExt as _;
-use futures_util::stream::FuturesUnordered;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
-use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _, BufReader, BufWriter};
+use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _, BufReader};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::sleep;
@@ -34,6 +33,8 @@ static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 /// The replication factor.
 const REPLICAS: usize = 3;
+/// The responses that a read or write needs.
+const QUORUM: usize = 2;
 /// The delay between attempts to connect to a process that is still starting.
 const CONNECT_PAUSE: Duration = Duration::from_millis(20);
 
@@ -61,8 +62,8 @@ enum Operation {
 
 type Found = Option<(u64, Bytes)>;
 
-/// A journal record, and the channel that signals when it is durable.
-type Entry = (Vec<u8>, oneshot::Sender<()>);
+/// A journal record, and what to do once it is durable.
+type Entry = (Vec<u8>, Box<dyn FnOnce() + Send>);
 
 /// The local replica.
 struct Store {
@@ -70,20 +71,27 @@ struct Store {
     journal: Option<blocking::Sender<Entry>>,
 }
 
-/// A connection to a peer.
-struct Peer {
-    requests: mpsc::UnboundedSender<(u64, Operation)>,
-    waiting: Arc<Mutex<HashMap<u64, oneshot::Sender<Found>>>>,
-    next: AtomicU64,
+/// A request that waits for its quorum.
+struct Quorum {
+    missing: usize,
+    newest: Found,
+    done: oneshot::Sender<Found>,
 }
+
+/// The requests that this process coordinates, by ID.
+#[derive(Default)]
+struct Waiting(Mutex<HashMap<u64, Quorum>>);
 
 struct App {
     store: Arc<Store>,
-    /// All processes, sorted by address; `None` is the local one.
-    processes: Vec<Option<Peer>>,
+    /// The queues of all processes, sorted by address; `None` is the local one.
+    processes: Vec<Option<mpsc::UnboundedSender<(u64, Operation)>>>,
+    waiting: Arc<Waiting>,
+    next: AtomicU64,
 }
 
-#[tokio::main]
+/// One thread serves all connections: with more, requests would share fewer system calls, and cause more wake-ups.
+#[tokio::main(flavor = "current_thread")]
 async fn main() -> io::Result<()> {
     let arguments = Arguments::parse();
     let store = Arc::new(Store { map: Mutex::default(), journal: arguments.journal.map(journal).transpose()? });
@@ -91,57 +99,69 @@ async fn main() -> io::Result<()> {
     tokio::spawn(serve_peers(listener, store.clone()));
     let mut addresses: Vec<SocketAddr> = arguments.peers.into_iter().chain([arguments.listen]).collect();
     addresses.sort_unstable();
-    let mut processes = Vec::new();
+    let (mut processes, waiting) = (Vec::new(), Arc::<Waiting>::default());
     for address in addresses {
-        processes.push(if address == arguments.listen { None } else { Some(Peer::connect(address).await?) });
+        processes.push(if address == arguments.listen { None } else { Some(connect(address, waiting.clone()).await?) });
     }
     let app = Router::new()
         .route("/ready", get(async || "{}"))
         .route("/api/v1/data/{key}", get(read).put(write))
-        .with_state(Arc::new(App { store, processes }));
+        .with_state(Arc::new(App { store, processes, waiting, next: AtomicU64::new(0) }));
     // Accept clients only once all peers are connected.
-    axum::serve(TcpListener::bind(arguments.http).await?, app).await
+    let clients = TcpListener::bind(arguments.http).await?.tap_io(|stream| drop(stream.set_nodelay(true)));
+    axum::serve(clients, app).await
 }
 
-async fn write(State(app): State<Arc<App>>, Path(key): Path<String>, value: Bytes) -> (StatusCode, String) {
+async fn write(State(app): State<Arc<App>>, Path(key): Path<String>, value: Bytes) -> (StatusCode, &'static str) {
     let since = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default();
     let version = u64::try_from(since.as_nanos()).unwrap_or_default();
-    match app.quorum(Operation::Write { key: key.clone(), version, value }).await {
-        Some(_) => (StatusCode::OK, format!(r#"{{"key":"{key}"}}"#)),
-        None => (StatusCode::SERVICE_UNAVAILABLE, String::new()),
+    // A copy, so that the map does not keep the connection's buffer alive.
+    match app.coordinate(Operation::Write { key, version, value: Bytes::copy_from_slice(&value) }).await {
+        Ok(_) => (StatusCode::OK, "{}"),
+        Err(_) => (StatusCode::SERVICE_UNAVAILABLE, ""),
     }
 }
 
-async fn read(State(app): State<Arc<App>>, Path(key): Path<String>) -> (StatusCode, String) {
-    let Some(responses) = app.quorum(Operation::Read { key }).await else {
-        return (StatusCode::SERVICE_UNAVAILABLE, String::new());
-    };
-    match responses.into_iter().flatten().max_by_key(|(version, _)| *version) {
-        Some((_, value)) => (StatusCode::OK, String::from_utf8_lossy(&value).into_owned()),
-        None => (StatusCode::NOT_FOUND, String::new()),
-    }
+async fn read(State(app): State<Arc<App>>, Path(key): Path<String>) -> Result<Bytes, StatusCode> {
+    let found = app.coordinate(Operation::Read { key }).await.map_err(|_| StatusCode::SERVICE_UNAVAILABLE)?;
+    found.map(|(_, value)| value).ok_or(StatusCode::NOT_FOUND)
 }
 
 impl App {
-    /// Sends the operation to the key's three replicas and waits for two responses.
-    async fn quorum(&self, operation: Operation) -> Option<[Found; 2]> {
-        let responses = FuturesUnordered::new();
-        let first = first_replica(operation.key(), self.processes.len());
-        for process in self.processes.iter().cycle().skip(first).take(REPLICAS) {
-            responses.push(match process {
-                Some(peer) => peer.request(operation.clone()),
-                None => self.execute_locally(operation.clone()),
-            });
+    /// Sends a write to all replicas of its key, and a read to only a quorum of them, starting with the local one.
+    fn coordinate(&self, operation: Operation) -> oneshot::Receiver<Found> {
+        let (id, (done, quorum)) = (self.next.fetch_add(1, Ordering::Relaxed), oneshot::channel());
+        lock(&self.waiting.0).insert(id, Quorum { missing: QUORUM, newest: None, done });
+        let (first, count) = (first_replica(operation.key(), self.processes.len()), self.processes.len());
+        let mut replicas: [_; REPLICAS] = std::array::from_fn(|offset| &self.processes[(first + offset) % count]);
+        replicas.sort_by_key(|process| process.is_some());
+        let asked = if matches!(operation, Operation::Read { .. }) { QUORUM } else { REPLICAS };
+        for process in &replicas[..asked] {
+            match process {
+                Some(peer) if peer.send((id, operation.clone())).is_ok() => {}
+                Some(_) => drop(lock(&self.waiting.0).remove(&id)),
+                None => {
+                    let waiting = self.waiting.clone();
+                    self.store.execute(operation.clone(), move |found| waiting.on_response(id, found));
+                }
+            }
         }
-        let mut successes = responses.filter_map(|response| std::future::ready(response.ok()));
-        Some([successes.next().await?, successes.next().await?])
+        quorum
     }
+}
 
-    fn execute_locally(&self, operation: Operation) -> oneshot::Receiver<Found> {
-        let ((sender, response), store) = (oneshot::channel(), self.store.clone());
-        // Spawned, so that it runs to completion even if the other two replicas respond first.
-        tokio::spawn(async move { sender.send(store.execute(operation).await) });
-        response
+impl Waiting {
+    fn on_response(&self, id: u64, found: Found) {
+        let mut all = lock(&self.0);
+        let Some(quorum) = all.get_mut(&id) else { return };
+        (quorum.missing, quorum.newest) = (quorum.missing - 1, found.max(quorum.newest.take()));
+        if quorum.missing == 0
+            && let Some(Quorum { newest, done, .. }) = all.remove(&id)
+        {
+            drop(all);
+            // The client may be gone.
+            let _ = done.send(newest);
+        }
     }
 }
 
@@ -160,80 +180,63 @@ impl Operation {
 }
 
 impl Store {
-    async fn execute(&self, operation: Operation) -> Found {
+    fn execute(&self, operation: Operation, respond: impl FnOnce(Found) + Send + 'static) {
         let (key, version, value) = match operation {
-            Operation::Read { key } => return lock(&self.map).get(&key).cloned(),
+            Operation::Read { key } => return respond(lock(&self.map).get(&key).cloned()),
             Operation::Write { key, version, value } => (key, version, value),
         };
-        if let Some(journal) = &self.journal {
-            let record = postcard::to_allocvec(&(&key, version, &value)).expect("plain data");
-            let (sender, synced) = oneshot::channel();
-            journal.send((record, sender)).expect("the journal thread never exits");
-            synced.await.expect("the journal thread never exits");
-        }
+        let record = postcard::to_allocvec(&(&key, version, &value)).expect("plain data");
         let mut map = lock(&self.map);
-        if map.get(&key).is_none_or(|(held, _)| *held < version) {
-            map.insert(key, (version, value));
+        let held = map.entry(key).or_default();
+        if held.0 < version {
+            *held = (version, value);
         }
-        None
+        match &self.journal {
+            Some(journal) => {
+                journal.send((record, Box::new(|| respond(None)))).expect("the journal thread never exits");
+            }
+            None => respond(None),
+        }
     }
 }
 
-/// Spawns the group-commit thread, which writes queued records, syncs them and notifies the waiters.
+/// Spawns the group-commit thread, which writes queued records, syncs them and responds.
 fn journal(path: PathBuf) -> io::Result<blocking::Sender<Entry>> {
     let mut file = File::create(path)?;
     let (sender, entries) = blocking::channel::<Entry>();
+    // Responses are sent from a task, so that each fsync wakes the runtime once.
+    let runtime = tokio::runtime::Handle::current();
     std::thread::Builder::new().name("journal".into()).spawn(move || {
         while let Ok(first) = entries.recv() {
-            let batch: Vec<_> = std::iter::once(first).chain(entries.try_iter()).collect();
-            let bytes: Vec<u8> = batch.iter().flat_map(|(record, _)| record).copied().collect();
-            file.write_all(&bytes).and_then(|()| file.sync_data()).expect("the journal is writable");
-            for (_, waiting) in batch {
-                let _ = waiting.send(());
-            }
+            let (records, responses): (Vec<_>, Vec<_>) = std::iter::once(first).chain(entries.try_iter()).unzip();
+            file.write_all(&records.concat()).and_then(|()| file.sync_data()).expect("the journal is writable");
+            runtime.spawn(async move { responses.into_iter().for_each(|respond| respond()) });
         }
     })?;
     Ok(sender)
 }
 
-impl Peer {
-    async fn connect(address: SocketAddr) -> io::Result<Self> {
-        let stream = loop {
-            match TcpStream::connect(address).await {
-                Ok(stream) => break stream,
-                Err(_) => sleep(CONNECT_PAUSE).await,
-            }
-        };
-        stream.set_nodelay(true)?;
-        let (from, to) = stream.into_split();
-        let (requests, outgoing) = mpsc::unbounded_channel();
-        let waiting: Arc<Mutex<HashMap<u64, oneshot::Sender<Found>>>> = Arc::default();
-        tokio::spawn(send_all(to, outgoing));
-        let pending = waiting.clone();
-        tokio::spawn(async move {
-            let mut from = BufReader::new(from);
-            while let Ok((id, found)) = receive::<(u64, Found)>(&mut from).await {
-                if let Some(waiting) = lock(&pending).remove(&id) {
-                    // A caller that already has two responses has dropped its receiver.
-                    let _ = waiting.send(found);
-                }
-            }
-            // Fail the pending requests, so that no caller hangs.
-            lock(&pending).clear();
-        });
-        Ok(Self { requests, waiting, next: AtomicU64::new(0) })
-    }
-
-    /// Sends a request immediately and returns the receiver for its response.
-    fn request(&self, operation: Operation) -> oneshot::Receiver<Found> {
-        let id = self.next.fetch_add(1, Ordering::Relaxed);
-        let (sender, response) = oneshot::channel();
-        lock(&self.waiting).insert(id, sender);
-        if self.requests.send((id, operation)).is_err() {
-            lock(&self.waiting).remove(&id);
+/// Connects to a peer, and returns the queue for its requests.
+async fn connect(address: SocketAddr, waiting: Arc<Waiting>) -> io::Result<mpsc::UnboundedSender<(u64, Operation)>> {
+    let stream = loop {
+        match TcpStream::connect(address).await {
+            Ok(stream) => break stream,
+            Err(_) => sleep(CONNECT_PAUSE).await,
         }
-        response
-    }
+    };
+    stream.set_nodelay(true)?;
+    let (from, to) = stream.into_split();
+    let (requests, outgoing) = mpsc::unbounded_channel();
+    tokio::spawn(send_all(to, outgoing));
+    tokio::spawn(async move {
+        let mut from = BufReader::new(from);
+        while let Ok((id, found)) = receive(&mut from).await {
+            waiting.on_response(id, found);
+        }
+        // Fail the pending requests, so that no caller hangs.
+        lock(&waiting.0).clear();
+    });
+    Ok(requests)
 }
 
 async fn serve_peers(listener: TcpListener, store: Arc<Store>) -> io::Result<()> {
@@ -247,8 +250,8 @@ async fn serve_peers(listener: TcpListener, store: Arc<Store>) -> io::Result<()>
         tokio::spawn(async move {
             let mut from = BufReader::new(from);
             while let Ok((id, operation)) = receive::<(u64, Operation)>(&mut from).await {
-                let (store, responses) = (store.clone(), responses.clone());
-                tokio::spawn(async move { responses.send((id, store.execute(operation).await)) });
+                let responses = responses.clone();
+                store.execute(operation, move |found| drop(responses.send((id, found))));
             }
         });
     }
@@ -256,19 +259,18 @@ async fn serve_peers(listener: TcpListener, store: Arc<Store>) -> io::Result<()>
 
 /// Writes messages as they arrive. Messages that are queued together share one system call.
 async fn send_all<T: Serialize>(
-    to: impl AsyncWrite + Unpin,
+    mut to: impl AsyncWrite + Unpin,
     mut messages: mpsc::UnboundedReceiver<T>,
 ) -> io::Result<()> {
-    let mut to = BufWriter::new(to);
-    while let Some(first) = messages.recv().await {
-        let mut next = Some(first);
-        while let Some(message) = next {
-            let bytes = postcard::to_allocvec(&message).expect("plain data");
-            to.write_u32(u32::try_from(bytes.len()).expect("a small message")).await?;
-            to.write_all(&bytes).await?;
-            next = messages.try_recv().ok();
+    let (mut batch, mut bytes) = (Vec::new(), Vec::new());
+    while messages.recv_many(&mut batch, usize::MAX).await > 0 {
+        for message in batch.drain(..) {
+            let encoded = postcard::to_allocvec(&message).expect("plain data");
+            bytes.extend(u32::try_from(encoded.len()).expect("a small message").to_be_bytes());
+            bytes.extend_from_slice(&encoded);
         }
-        to.flush().await?;
+        to.write_all(&bytes).await?;
+        bytes.clear();
     }
     Ok(())
 }
