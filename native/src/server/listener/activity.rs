@@ -1,6 +1,6 @@
 //! Tracks whether the client of a connection is idle or stalled.
 
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use tokio::time::Instant;
@@ -108,13 +108,10 @@ impl Activity {
     }
 }
 
-pub(crate) fn locked(activity: &Mutex<Activity>) -> MutexGuard<'_, Activity> {
-    activity.lock().unwrap_or_else(PoisonError::into_inner)
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::server::locked;
 
     #[test]
     fn a_client_is_stalled_once_it_is_a_second_behind_the_minimum_rate() {

@@ -14,9 +14,10 @@ use tokio::net::{TcpListener, TcpSocket, TcpStream};
 use tokio::sync::{Notify, OwnedSemaphorePermit, Semaphore, mpsc, watch};
 use tokio::time::{Instant, timeout};
 
+pub(crate) use self::activity::Activity;
 #[cfg(test)]
 pub(crate) use self::activity::IDLE_MIN;
-pub(crate) use self::activity::{Activity, locked};
+use super::locked;
 use crate::server::limits::{BACKLOG, CLIENT_MEMORY_DEFAULT, Shares};
 use crate::server::memory::{Account, Memory, SHORTAGE_INTERVAL};
 use crate::server::security::tls::{Accepted, Tls};

@@ -27,7 +27,8 @@ use super::socket::{Busy, Watched};
 use crate::server::http::common::body::Passed;
 use crate::server::http::{Certified, ConnectionPermit};
 use crate::server::limits::{HEAD_BYTES_MAX, HEAD_TIMEOUT, IDLE_MAX};
-use crate::server::listener::{Activity, Connection, End, Ends, Listener, locked};
+use crate::server::listener::{Activity, Connection, End, Ends, Listener};
+use crate::server::locked;
 use crate::server::memory::Memory;
 use crate::server::security::tls::{Accepted, Tls};
 

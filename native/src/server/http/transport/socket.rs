@@ -11,7 +11,8 @@ use tokio::time::Instant;
 
 use crate::server::http::common::error::ApiError;
 use crate::server::limits::HEAD_BYTES_MAX;
-use crate::server::listener::{Activity, locked};
+use crate::server::listener::Activity;
+use crate::server::locked;
 use crate::server::memory::{Charge, Pool};
 use crate::server::security::tls::Duplex;
 
