@@ -2,7 +2,7 @@
 //! durability, and counts rows and bytes. It never decides what is written.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread;
 
 use bytes::Bytes;
@@ -12,8 +12,8 @@ use quorate_core::storage::{Batch, FreeSpace, PageLimit, Space, SpaceClass, Stor
 use super::barrier::Barrier;
 use super::bits::wide;
 use super::directory::DataDirectory;
-use super::engine::Count;
 use super::journaled::Journaled;
+use super::key_count::KeyCount;
 use super::reclaiming::Reclaimer;
 use super::schedule::{Usage, Writer};
 use super::table::{Table, Write};
@@ -35,11 +35,11 @@ const JOURNAL_FILE_BYTES: usize = 16 * 1_024 * 1_024;
 
 /// An open store, shared by all state machines of a node.
 pub(super) struct Disk {
+    /// Declared first, so that its thread exits before the files are closed.
+    keys: KeyCount,
     pub(super) engine: Arc<Journaled<Directory>>,
     durability: Durability,
     barrier: Barrier,
-    /// The number of object rows: the net change since startup, plus the initial rows once they have been counted.
-    keys: Arc<AtomicI64>,
     reclaiming: Reclaimer,
     wants_compression: AtomicBool,
     directory: Arc<DataDirectory>,
@@ -63,12 +63,10 @@ impl Disk {
         let files = directory.journal().map_err(|error| StorageError::Io(error.to_string()))?;
         let journaled = Journaled::open(engine.clone(), files, JOURNAL_FILE_BYTES, values, volume, cache)?;
         let count = engine.count(Table::Objects)?;
-        let (engine, (barrier, keys, wants_compression)) = (Arc::new(journaled), Default::default());
+        let (engine, (barrier, wants_compression)) = (Arc::new(journaled), Default::default());
         let reclaiming = Reclaimer::start(&engine, directory).map_err(|error| StorageError::Io(error.to_string()))?;
-        let disk =
-            Self { engine, durability, barrier, keys, reclaiming, wants_compression, directory: directory.clone() };
-        disk.count_keys(count);
-        Ok(disk)
+        let keys = KeyCount::start(count);
+        Ok(Self { keys, engine, durability, barrier, reclaiming, wants_compression, directory: directory.clone() })
     }
 
     /// Records the cluster version that a binary must support to open this directory.
@@ -110,7 +108,7 @@ impl Disk {
             row: change.row,
         });
         self.write(writes.collect(), is_promise)?;
-        self.keys.fetch_add(more_objects, Ordering::Relaxed);
+        self.keys.add(more_objects);
         self.reclaiming.wrote(Usage { left: self.keys(), ..usage });
         Ok(())
     }
@@ -213,7 +211,7 @@ impl Disk {
 
     /// Returns the number of object rows.
     pub(super) fn keys(&self) -> u64 {
-        u64::try_from(self.keys.load(Ordering::Relaxed)).unwrap_or(0)
+        self.keys.get()
     }
 
     /// Returns the size of all files in bytes.
@@ -257,20 +255,6 @@ impl Disk {
         let removed = removed.into_iter().map(|number| write(number, None));
         self.write(added.chain(removed).collect(), false)?;
         self.flush()
-    }
-
-    /// Counts the rows present at startup and adds them to the counter. Uses a background thread, as there may be many.
-    fn count_keys(&self, count: Count) {
-        let keys = Arc::clone(&self.keys);
-        let add = move || match count() {
-            Ok(count) => {
-                keys.fetch_add(i64::try_from(count).unwrap_or(i64::MAX), Ordering::Relaxed);
-            }
-            Err(error) => tracing::warn!("cannot count the keys in the store: {error}"),
-        };
-        if let Err(error) = thread::Builder::new().name("count-keys".into()).spawn(add) {
-            tracing::warn!("cannot start the thread that counts the keys in the store: {error}");
-        }
     }
 }
 

@@ -10,8 +10,8 @@ use rustix::io::Errno;
 use super::rows::Rows;
 use super::table::Table;
 
-/// A deferred row count, which may take as long as reading the rows.
-pub(super) type Count = Box<dyn FnOnce() -> Result<u64, StorageError> + Send>;
+/// The terms of a row count. Summing them may take as long as reading the rows.
+pub(super) type Count = Box<dyn Iterator<Item = Result<u64, StorageError>> + Send>;
 
 /// An iterator over keys and rows, in key order.
 pub(super) type Stored<'a> = Box<dyn Iterator<Item = Result<(Bytes, Bytes), StorageError>> + 'a>;

@@ -13,6 +13,7 @@ mod engine;
 mod fork;
 mod journal;
 mod journaled;
+mod key_count;
 mod losses;
 mod lsm;
 mod memtable;

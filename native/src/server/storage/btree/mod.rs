@@ -187,7 +187,7 @@ impl Engine for Btree {
 
     fn count(&self, table: Table) -> Result<Count, StorageError> {
         let count = self.table(table).len().map_err(|error| self.read_error(error))?;
-        Ok(Box::new(move || Ok(count)))
+        Ok(Box::new(std::iter::once(Ok(count))))
     }
 
     /// Returns the allocated size. The file is sparse: its holes take no disk space until new rows fill them.

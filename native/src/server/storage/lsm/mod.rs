@@ -174,8 +174,7 @@ impl Engine for Lsm {
     }
 
     fn count(&self, table: Table) -> Result<Count, StorageError> {
-        let mut rows = self.tree(table).range(&[], None);
-        Ok(Box::new(move || rows.try_fold(0, |count, row| row.map(|_| count + 1))))
+        Ok(Box::new(self.tree(table).range(&[], None).map(|row| row.map(|_| 1))))
     }
 
     fn disk_bytes(&self) -> u64 {

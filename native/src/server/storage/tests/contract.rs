@@ -62,7 +62,8 @@ impl Subject for Real {
     }
 
     fn corrupt(&mut self, _: &[u8], row: &[u8]) {
-        self.store();
+        // A read corrects an earlier flip. Two in one block would be beyond repair.
+        scanned(self.store(), ALL);
         self.store.take().expect("it is open").checkpoint().expect("writes");
         change_everywhere(self.root.path(), &row[..32], |bytes| bytes[9] ^= 4);
     }
