@@ -48,8 +48,9 @@ const KEYS: u32 = 20_000;
 const MANY_KEYS: u32 = 1_000_000;
 const VALUE_BYTES: u32 = 100;
 
-const WRITES: &[&str] = &["--read-share=0"];
-const BLIND: &[&str] = &["--read-share=0", "--blind"];
+/// Releases before 0.3.0 send contexts without `--blind`.
+const WRITES: &[&str] = &["--read-share=0", "--blind"];
+const CAUSAL_WRITES: &[&str] = &["--read-share=0", "--contexts"];
 const READS: &[&str] = &["--read-share=1"];
 /// Loads on keys that exist already. Preloading would take longer than a short measurement.
 const OVERWRITES: &[&str] = &["--read-share=0", "--blind", "--no-preload"];

@@ -42,7 +42,7 @@ impl Connection {
     /// Sends a batch without retrying. Returns the number of failed operations.
     async fn serve_batch(&mut self, choices: &[Choice], due: Instant, tally: &mut Tally) -> u64 {
         let body = format!(r#"{{"operations":[{}]}}"#, self.operations(choices));
-        let request = Request { method: "POST", path: [BATCH, ""], context: None, body: [b"", body.as_bytes()] };
+        let request = Request { method: "POST", path: [BATCH, ""], context: None, body: ["", &body, ""] };
         let response =
             check_response(self.route.link(&self.shared.nodes, &name(choices[0].key), true).send(request).await);
         let results = response.as_ref().map_err(|(failure, _)| failure.clone()).and_then(|response| {
@@ -72,9 +72,9 @@ impl Connection {
             }
             let context = self.shared.context(choice.key).filter(|context| !context.is_empty());
             let context = context.map(|context| format!(r#""context":"{context}","#)).unwrap_or_default();
-            let (beginning, rest) = self.shared.values.next_body();
-            let fields = beginning.trim_start_matches('{');
-            format!(r#"{{"put":"{key}",{context}{fields}{rest}"#)
+            let [opening, value, closing] = self.shared.values.next_body();
+            let field = opening.trim_start_matches('{');
+            format!(r#"{{"put":"{key}",{context}{field}{value}{closing}"#)
         };
         choices.iter().map(operation).collect::<Vec<_>>().join(",")
     }

@@ -36,8 +36,8 @@ pub(super) struct Shared {
 }
 
 impl Shared {
-    pub(super) fn new(nodes: Nodes, mix: Mix, values: Values, is_blind: bool) -> Self {
-        let contexts = (!is_blind).then(|| (0..mix.keys()).map(|_| Mutex::default()).collect());
+    pub(super) fn new(nodes: Nodes, mix: Mix, values: Values, has_contexts: bool) -> Self {
+        let contexts = has_contexts.then(|| (0..mix.keys()).map(|_| Mutex::default()).collect());
         let zero = AtomicU64::default;
         let (next_key, done, failed) = (zero(), zero(), zero());
         Self { nodes, mix, values, contexts, next_key, done, failed }
@@ -128,15 +128,14 @@ impl Connection {
 
     async fn read(&mut self, key: u64) -> Result<(), (Failure, bool)> {
         let (nodes, name) = (&self.shared.nodes, name(key));
-        let request = Request { method: "GET", path: [nodes.directory(), &name], context: None, body: [b"", b""] };
+        let request = Request { method: "GET", path: [nodes.directory(), &name], context: None, body: [""; 3] };
         check_response(self.route.link(nodes, &name, true).send(request).await).map(drop)
     }
 
     async fn write(&mut self, key: u64) -> Result<(), (Failure, bool)> {
         let (Shared { nodes, values, .. }, name) = (&*self.shared, name(key));
         let context = self.shared.context(key).filter(|context| !context.is_empty()).map(|context| context.clone());
-        let (beginning, rest) = values.next_body();
-        let (path, body) = ([nodes.directory(), &name], [beginning.as_bytes(), rest.as_bytes()]);
+        let (path, body) = ([nodes.directory(), &name], values.next_body());
         let request = Request { method: "PUT", path, context: context.as_deref(), body };
         let response = check_response(self.route.link(nodes, &name, false).send(request).await);
         self.shared.remember(key, response.as_ref().ok().and_then(|response| response.context));

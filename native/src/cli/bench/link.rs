@@ -16,6 +16,8 @@ use super::REQUEST_TIMEOUT;
 use super::tally::Failure;
 use crate::server::security::tls::Duplex;
 
+/// The headers that general-purpose clients add to every request.
+const USUAL_HEADERS: &str = concat!("user-agent: quorate-bench/", env!("CARGO_PKG_VERSION"), "\r\naccept: */*\r\n");
 /// The maximum number of headers in a response.
 const HEADERS_MAX: usize = 64;
 /// The maximum size of a response.
@@ -33,7 +35,7 @@ pub(super) struct Request<'a> {
     pub(super) path: [&'a str; 2],
     pub(super) context: Option<&'a str>,
     /// The parts of its JSON body. The second one may be large.
-    pub(super) body: [&'a [u8]; 2],
+    pub(super) body: [&'a str; 3],
 }
 
 /// The parts of a response that the load generator uses.
@@ -81,8 +83,8 @@ impl Link {
     pub(super) fn new(endpoint: Endpoint, access: Access) -> Self {
         let token = access.token.as_ref().map(|token| format!("authorization: Bearer {token}\r\n"));
         let cluster = access.pin.as_ref().and_then(|pin| Some(format!("{CLUSTER}: {}\r\n", pin.text()?)));
-        let headers =
-            format!("host: {}\r\n{}{}", endpoint.as_ref(), token.unwrap_or_default(), cluster.unwrap_or_default());
+        let (token, cluster) = (token.unwrap_or_default(), cluster.unwrap_or_default());
+        let headers = format!("host: {}\r\n{USUAL_HEADERS}{token}{cluster}", endpoint.as_ref());
         let timer = Box::pin(sleep(REQUEST_TIMEOUT));
         Self { endpoint, access, headers, stream: None, timer, sending: Vec::new(), received: Vec::new() }
     }
@@ -108,7 +110,9 @@ impl Link {
             };
             let sent = async {
                 stream.write_all(sending).await?;
-                stream.write_all(rest).await?;
+                for part in rest {
+                    stream.write_all(part.as_bytes()).await?;
+                }
                 stream.flush().await
             };
             // A server may reject a request and close the connection before it has read the whole body.
@@ -133,8 +137,8 @@ fn failure(kind: &str, message: String) -> Failure {
     Failure { kind: kind.into(), message }
 }
 
-/// Serialises a request. If the second part of its body is large, returns that part instead of copying it.
-fn write_beginning<'a>(bytes: &mut Vec<u8>, request: &Request<'a>, headers: &str) -> &'a [u8] {
+/// Serialises a request. If its body is large, returns the last two parts instead of copying them.
+fn write_beginning<'a>(bytes: &mut Vec<u8>, request: &Request<'a>, headers: &str) -> [&'a str; 2] {
     let Request { method, path: [directory, name], context, body } = *request;
     bytes.clear();
     let mut add = |parts: &[&str]| parts.iter().for_each(|part| bytes.extend_from_slice(part.as_bytes()));
@@ -142,17 +146,16 @@ fn write_beginning<'a>(bytes: &mut Vec<u8>, request: &Request<'a>, headers: &str
     if let Some(context) = context {
         add(&[CONTEXT, ": ", context, "\r\n"]);
     }
-    let length = body[0].len() + body[1].len();
+    let length = body.iter().map(|part| part.len()).sum::<usize>();
     if length > 0 {
         add(&["content-type: application/json\r\ncontent-length: ", &length.to_string(), "\r\n"]);
     }
-    add(&["\r\n"]);
-    bytes.extend_from_slice(body[0]);
+    add(&["\r\n", body[0]]);
     if body[1].len() > COPIED_BYTES_MAX {
-        return body[1];
+        return [body[1], body[2]];
     }
-    bytes.extend_from_slice(body[1]);
-    &[]
+    add(&body[1..]);
+    [""; 2]
 }
 
 /// Reads one response. A chunked body is reassembled in place.
@@ -311,7 +314,7 @@ mod tests {
         let mut link = Link::new(endpoint, Access::default());
         for _ in 0..2 {
             let begun = Instant::now();
-            let response = link.send(Request { method: "GET", path: ["/", ""], context: None, body: [b"", b""] }).await;
+            let response = link.send(Request { method: "GET", path: ["/", ""], context: None, body: [""; 3] }).await;
             assert_eq!(response.expect_err("a timeout").kind, "no_answer");
             assert!(begun.elapsed() >= REQUEST_TIMEOUT);
         }

@@ -81,9 +81,12 @@ pub struct BenchArguments {
     /// Use the keys as they are, for example from an earlier run; reading a missing key counts as a failure
     #[arg(long)]
     no_preload: bool,
-    /// Write without a causal context, as most clients do
+    /// Write without a causal context, as most clients do; this is the default
     #[arg(long)]
     blind: bool,
+    /// Send each write with the context of the last write of its key
+    #[arg(long, conflicts_with_all = ["blind", "strong"])]
+    contexts: bool,
     /// Send each operation directly to an owner of its key, as quorate::Client does [default: to the endpoints]
     #[arg(long)]
     direct: bool,
@@ -163,7 +166,7 @@ pub async fn run(arguments: &BenchArguments, out: &mut impl Write) -> Result<(),
     let nodes = Nodes::new(&responsive(client, &access).await, access, is_strong);
     let nodes = if arguments.direct { nodes.fetch_layout().await? } else { nodes };
     let values = Values::new(arguments.value_size, arguments.ttl.map(|DurationSetting(ttl)| ttl.as_secs()));
-    let shared = Arc::new(Shared::new(nodes, mix, values, arguments.blind || is_strong));
+    let shared = Arc::new(Shared::new(nodes, mix, values, arguments.contexts));
     if !arguments.no_preload {
         prepare(&shared, arguments).await?;
     }
@@ -226,7 +229,7 @@ async fn fault_of(endpoint: &Endpoint, access: &Access) -> Option<&'static str> 
     matches!(opened, Err(ConnectionError::WrongCluster { .. })).then_some("belongs to another cluster")
 }
 
-/// Writes every key once, so that reads return a value and writes have a context.
+/// Writes every key once, so that reads return a value and writes can have a context.
 async fn prepare(shared: &Arc<Shared>, arguments: &BenchArguments) -> Result<(), BenchError> {
     let progress = Progress::start(shared.clone(), "keys written");
     let mut connections = JoinSet::new();

@@ -32,7 +32,7 @@ impl Report<'_> {
             "zipfian": arguments.zipfian,
             "read_share": arguments.read_share,
             "value_bytes": arguments.value_size,
-            "blind": arguments.blind,
+            "blind": !arguments.contexts,
             "batch": arguments.batch,
             "took_s": self.took.as_secs_f64(),
             "begun": self.tally.operations() + self.tally.failed_count(),
@@ -84,7 +84,7 @@ impl Report<'_> {
             (None, None) => "closed loop".into(),
         };
         let keys = arguments.zipfian.map_or_else(|| "uniform".into(), |exponent| format!("Zipf {exponent}"));
-        let writes = if arguments.blind { "blind" } else { "with contexts" };
+        let writes = if arguments.contexts { "with contexts" } else { "blind" };
         format!(
             "{:.1} s, {} connections, {pace}; {} keys, {keys}; {}-byte values, writes {writes}",
             self.took.as_secs_f64(),

@@ -1,42 +1,37 @@
-//! The values that the benchmark writes: strings of a fixed size that differ in their first characters.
+//! The values that the benchmark writes: random letters and digits, which compress no better than users' data.
 
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicUsize, Ordering};
 
-/// The padding of a value.
-const FILLER: &str = "abcdefghijklmnopqrstuvwxyz";
-/// The beginning of a body, up to the text of its value.
-const OPENING: &str = r#"{"value":""#;
-/// The hexadecimal digits of a value's number.
-const DIGITS: usize = 16;
+use rand_distr::{Alphanumeric, Distribution as _};
+
+use super::choice::stream;
+
+/// The number of different values. Each is a slice of one random text, so that making it costs nothing.
+const OFFSETS: usize = 1 << 20;
+/// The distance between consecutive values. It is odd, so every offset is used.
+const STRIDE: usize = 648_055;
 
 /// A generator of values.
 #[derive(Debug)]
 pub(super) struct Values {
-    /// The number of digits that fit in a value.
-    digits: usize,
-    /// The part of the body after the digits.
-    rest: String,
-    made: AtomicU64,
+    text: String,
+    bytes: usize,
+    /// The part of a body after the value.
+    closing: String,
+    offset: AtomicUsize,
 }
 
 impl Values {
     pub(super) fn new(bytes: usize, ttl_s: Option<u64>) -> Self {
-        let digits = bytes.min(DIGITS);
-        let filler: String = FILLER.chars().cycle().take(bytes - digits).collect();
+        let text = Alphanumeric.sample_iter(stream()).take(OFFSETS + bytes).map(char::from).collect();
         let ttl = ttl_s.map(|ttl_s| format!(r#","ttl_s":{ttl_s}"#)).unwrap_or_default();
-        Self { digits, rest: format!(r#"{filler}"{ttl}}}"#), made: AtomicU64::new(0) }
+        Self { text, bytes, closing: format!(r#""{ttl}}}"#), offset: AtomicUsize::new(0) }
     }
 
-    /// Returns the JSON body of the next write, in two parts. The lowest digit comes first, so that short values differ
-    /// too.
-    pub(super) fn next_body(&self) -> (String, &str) {
-        let number = self.made.fetch_add(1, Ordering::Relaxed);
-        let digit =
-            |place: usize| char::from(b"0123456789abcdef"[usize::from((number >> (4 * place)).to_le_bytes()[0] & 15)]);
-        let mut beginning = String::with_capacity(OPENING.len() + DIGITS);
-        beginning.push_str(OPENING);
-        beginning.extend((0..self.digits).map(digit));
-        (beginning, &self.rest)
+    /// Returns the JSON body of the next write, in three parts. The second one is the value.
+    pub(super) fn next_body(&self) -> [&str; 3] {
+        let offset = self.offset.fetch_add(STRIDE, Ordering::Relaxed) % OFFSETS;
+        [r#"{"value":""#, &self.text[offset..offset + self.bytes], &self.closing]
     }
 }
 
@@ -47,18 +42,19 @@ mod tests {
     use super::*;
 
     #[test]
-    fn values_have_their_size_and_differ() {
-        for (size, ttl_s) in
-            [(0, None), (1, None), (15, Some(9)), (16, None), (17, None), (100, Some(60)), (5_000, None)]
-        {
-            let values = Values::new(size, ttl_s);
-            let texts = [values.next_body(), values.next_body()].map(|(beginning, rest)| {
-                let body: Value = serde_json::from_str(&(beginning + rest)).expect("JSON");
-                assert_eq!(body["ttl_s"].as_u64(), ttl_s);
-                body["value"].as_str().expect("a text").to_owned()
-            });
-            assert!(texts.iter().all(|text| text.len() == size), "{texts:?}");
-            assert_eq!(texts[0] != texts[1], size > 0, "{texts:?}");
+    fn a_body_has_the_requested_size_and_ttl() {
+        for (size, ttl_s) in [(0, None), (1, None), (100, Some(60)), (2 * OFFSETS, None)] {
+            let body: Value = serde_json::from_str(&Values::new(size, ttl_s).next_body().concat()).expect("JSON");
+            assert_eq!((body["value"].as_str().map(str::len), body["ttl_s"].as_u64()), (Some(size), ttl_s));
+        }
+    }
+
+    #[test]
+    fn consecutive_values_do_not_compress() {
+        for size in [100, 10_000] {
+            let values = Values::new(size, None);
+            let block: String = (0..50).map(|_| values.next_body()[1]).collect();
+            assert!(lz4_flex::compress(block.as_bytes()).len() > block.len() * 9 / 10, "{size} bytes");
         }
     }
 }

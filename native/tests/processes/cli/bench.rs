@@ -63,7 +63,12 @@ fn totals_add_up_in_every_kind_of_run() {
         let read = cluster.nodes[2].read(key).json();
         assert_eq!(read["value"].as_str().map(str::len), Some(40), "{read}");
     }
-    assert_eq!(cluster.nodes[2].read("bench-60").status, 404);
+    assert_eq!((cluster.nodes[2].read("bench-60").status, &both["blind"]), (404, &true.into()));
+
+    let large = ["--contexts", "--connections", "1", "--keys", "2", "--for", "400ms", "--value-size", "200000"];
+    let causal = statistics(&mut bench(&endpoints, &large));
+    assert_eq!((number(&causal, "/failed"), &causal["blind"]), (0, &false.into()), "{causal}");
+    assert_eq!(cluster.nodes[2].read("bench-1").json()["value"].as_str().map(str::len), Some(200_000));
 
     let blind = statistics(bench(&endpoints, &common).args(["--blind", "--read-share", "0", "--zipfian", "0.99"]));
     check_sums(&blind);

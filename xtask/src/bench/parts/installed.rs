@@ -2,18 +2,18 @@
 
 use anyhow::Result;
 
-use super::{BLIND, CONNECTIONS, FEW_CONNECTIONS, OVERWRITES, REREADS, Run, SIZE, STEADY, VALUE_BYTES};
+use super::{CONNECTIONS, FEW_CONNECTIONS, OVERWRITES, REREADS, Run, SIZE, STEADY, VALUE_BYTES, WRITES};
 use crate::bench::bare_quorum::Bare;
 use crate::bench::load::Load;
 use crate::support::progress::Progress;
 
 /// The name, connections, value size and flags of each load. The first preloads the keys.
 const LOADS: [(&str, u32, u32, &[&str]); 5] = [
-    ("eventual writes", CONNECTIONS, VALUE_BYTES, BLIND),
+    ("eventual writes", CONNECTIONS, VALUE_BYTES, WRITES),
     ("writes, 8 connections", FEW_CONNECTIONS, VALUE_BYTES, OVERWRITES),
     ("eventual reads", CONNECTIONS, VALUE_BYTES, REREADS),
     ("1,000/s, half writes", CONNECTIONS, VALUE_BYTES, STEADY),
-    ("writes of 10 kB", CONNECTIONS, 10_000, BLIND),
+    ("writes of 10 kB", CONNECTIONS, 10_000, WRITES),
 ];
 
 impl Run<'_> {

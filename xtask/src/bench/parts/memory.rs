@@ -2,7 +2,7 @@
 
 use anyhow::Result;
 
-use super::{BLIND, CONNECTIONS, KEYS, Run, SIZE, STRONG_WRITES, mebibytes};
+use super::{CONNECTIONS, KEYS, Run, SIZE, STRONG_WRITES, WRITES, mebibytes};
 use crate::bench::load::Load;
 use crate::support::progress::Progress;
 use crate::support::{directory, usage};
@@ -14,7 +14,7 @@ impl Run<'_> {
     /// Uses blind writes, so that the data size stays constant. With contexts, concurrent writes would leave siblings
     /// that no client reads and resolves.
     pub(in crate::bench) fn memory(&mut self, progress: &mut Progress) -> Result<()> {
-        self.overwrite(progress, "the same keys", KEYS, BLIND)
+        self.overwrite(progress, "the same keys", KEYS, WRITES)
     }
 
     /// Overwrites a single strong key, so that only its history can grow.

@@ -4,7 +4,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::Result;
 
-use super::{BLIND, CONNECTIONS, OVERWRITES, REREADS, Run, SIZE, STEADY, mebibytes};
+use super::{CONNECTIONS, OVERWRITES, REREADS, Run, SIZE, STEADY, WRITES, mebibytes};
 use crate::bench::bare_quorum::Bare;
 use crate::support::progress::Progress;
 use crate::support::usage;
@@ -32,7 +32,7 @@ impl Run<'_> {
             // The last workload is light enough that nodes handle each request alone at any cluster size, so batching
             // saves nothing.
             let loads = [
-                ("writes", if round == 0 { BLIND } else { OVERWRITES }),
+                ("writes", if round == 0 { WRITES } else { OVERWRITES }),
                 ("reads", REREADS),
                 ("1,000/s, half writes", STEADY),
             ];

@@ -5,7 +5,8 @@ use std::net::SocketAddr;
 use anyhow::Result;
 
 use super::{
-    BLIND, CONNECTIONS, FEW_CONNECTIONS, Nodes, OPEN, READS, Run, SIZE, STRONG_READS, STRONG_WRITES, WRITES, mebibytes,
+    CAUSAL_WRITES, CONNECTIONS, FEW_CONNECTIONS, Nodes, OPEN, READS, Run, SIZE, STRONG_READS, STRONG_WRITES, WRITES,
+    mebibytes,
 };
 use crate::bench::bare_quorum::Bare;
 use crate::bench::load::{Client, Load};
@@ -35,9 +36,9 @@ const fn durable(
 
 const BARE_WRITES: &str = "bare: synced writes";
 const COMPARISONS: &[Comparison] = &[
-    durable("durable writes with contexts", BARE_WRITES, CONNECTIONS, WRITES),
+    durable("durable writes", BARE_WRITES, CONNECTIONS, WRITES),
     durable("durable writes, 8 connections", "bare: synced writes, 8 connections", FEW_CONNECTIONS, WRITES),
-    durable("durable writes, blind", BARE_WRITES, CONNECTIONS, BLIND),
+    durable("durable writes with contexts", BARE_WRITES, CONNECTIONS, CAUSAL_WRITES),
     durable("1,000/s, half writes", "bare: 1,000/s, half synced writes", CONNECTIONS, OPEN),
     durable("reads, R=2", "bare: reads", CONNECTIONS, READS),
     Comparison {

@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result};
 
-use super::{BLIND, CONNECTIONS, KEYS, OVERWRITES, REREADS, Run, SIZE, VALUE_BYTES};
+use super::{CONNECTIONS, KEYS, OVERWRITES, REREADS, Run, SIZE, VALUE_BYTES, WRITES};
 use crate::bench::load::Load;
 use crate::support::progress::Progress;
 
@@ -33,7 +33,7 @@ impl Run<'_> {
             progress.log(&format!("values of {size}"));
             let connections = if value_bytes < LARGE_BYTES { CONNECTIONS } else { LARGE_VALUE_CONNECTIONS };
             for round in 0..self.rounds {
-                for (what, flags) in [("writes", if round == 0 { BLIND } else { OVERWRITES }), ("reads", REREADS)] {
+                for (what, flags) in [("writes", if round == 0 { WRITES } else { OVERWRITES }), ("reads", REREADS)] {
                     let what = format!("{what} of {size}, {connections} connections");
                     let load = self.load(&nodes.addresses, connections, self.length, flags);
                     let load = Load { keys: KEYS.min(ALL_VALUES_BYTES / value_bytes), value_bytes, ..load };
