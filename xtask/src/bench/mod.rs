@@ -31,7 +31,7 @@ const TRAINING_LENGTH: &str = "3s";
 #[derive(Args)]
 pub(crate) struct Options {
     /// Regenerate the tables of docs/performance.md and README.md from the plain release build; takes about ten
-    /// minutes, in 3 rounds of 2s by default, and needs etcd and Redis
+    /// minutes, in 3 rounds of 2s by default, and needs etcd and Valkey
     #[arg(long, conflicts_with_all = ["parts", "nodes", "profile"])]
     publish: bool,
     /// Duration of each measurement
@@ -73,11 +73,11 @@ enum Part {
     Scale,
     /// Both storage engines with more data than their caches hold, with and without the page cache; takes minutes
     Engines,
-    /// Three nodes, then etcd and Redis, which must be installed
+    /// Three nodes, then etcd and Valkey, which must be installed
     Others,
     /// Strong keys on three nodes, then etcd, which must be installed
     Strong,
-    /// The strong Redis port on three nodes, then Redis, which must be installed, and HTTP
+    /// The strong Redis port on three nodes, then Valkey, which must be installed, and HTTP
     Redis,
     /// Strong keys on five nodes under load, with the leader killed and stopped twenty times each; takes minutes
     Leaders,

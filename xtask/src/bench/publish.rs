@@ -18,7 +18,7 @@ const README: &str = "README.md";
 const BLOCKS: [(&str, Part, Option<&str>); 7] = [
     ("installed", Part::Installed, Some("bare quorum")),
     ("strong", Part::Strong, Some("etcd")),
-    ("redis", Part::Redis, Some("Redis")),
+    ("redis", Part::Redis, Some("Valkey")),
     ("values", Part::Values, None),
     ("sizes", Part::Sizes, Some("bare quorum")),
     ("engines", Part::Engines, None),
@@ -67,19 +67,19 @@ fn describe(binary: &Path, options: &Options) -> Result<String> {
         value.unwrap_or("unknown").trim_start_matches([' ', '\t', ':']).to_owned()
     };
     let etcd = field(version("etcd".as_ref())?, "etcd Version");
-    let redis = field(version("redis-server".as_ref())?, "Redis server v=");
+    let valkey = field(version("valkey-server".as_ref())?, "Valkey server v=");
     let cpu = field(fs::read_to_string("/proc/cpuinfo")?, "model name");
     let memory_kib: u64 = field(fs::read_to_string("/proc/meminfo")?, "MemTotal").trim_end_matches(" kB").parse()?;
     Ok(format!(
         "`{}`, {}, on Linux with {} cores ({cpu}) and {} GiB of memory.\n\
-         Medians of {} rounds of {}, beside etcd {etcd} and Redis {}.",
+         Medians of {} rounds of {}, beside etcd {etcd} and Valkey {}.",
         version(binary)?.trim(),
         if options.binary.is_some() { "prebuilt binary" } else { "plain release build" },
         std::thread::available_parallelism()?,
         memory_kib >> 20,
         options.rounds,
         options.length,
-        redis.split(' ').next().unwrap_or_default(),
+        valkey.split(' ').next().unwrap_or_default(),
     ))
 }
 

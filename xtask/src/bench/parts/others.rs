@@ -1,5 +1,4 @@
-//! Compares three nodes with etcd and Redis, back to back under the same workload. Both must be installed: on Debian,
-//! the packages `etcd-server` and `redis-server`.
+//! Compares three nodes with etcd and Valkey, back to back under the same workload. Both must be on the `PATH`.
 
 use std::net::{Ipv4Addr, SocketAddr};
 use std::path::Path;
@@ -49,15 +48,15 @@ type Workload<'a> = (&'a str, &'a [&'a str]);
 type Pair<'a> = (Workload<'a>, Workload<'a>, &'a Servers<'a>);
 
 impl Run<'_> {
-    /// Compares durable writes and reads with etcd, and durable writes with Redis.
+    /// Compares durable writes and reads with etcd, and durable writes with Valkey.
     pub(in crate::bench) fn others(&mut self, progress: &mut Progress, program: &Path) -> Result<()> {
-        let nodes = progress.part("nodes, etcd, Redis", |_| self.start(SIZE, "beside-others", &[]))?;
-        let (etcd, redis) = (start_etcd(&self.data.join("etcd"))?, start_redis(&self.data.join("redis"))?);
-        let (etcd, redis) = (etcd.servers(program, "etcd"), redis.servers(program, "redis"));
+        let nodes = progress.part("nodes, etcd, Valkey", |_| self.start(SIZE, "beside-others", &[]))?;
+        let (etcd, valkey) = (start_etcd(&self.data.join("etcd"))?, start_valkey(&self.data.join("valkey"))?);
+        let (etcd, valkey) = (etcd.servers(program, "etcd"), valkey.servers(program, "redis"));
         let pairs = [
             (("durable writes, then etcd", WRITES), ("etcd: writes", &[][..]), &etcd),
             (("reads, then etcd", READS), ("etcd: linearizable reads", OTHER_READS), &etcd),
-            (("durable writes, then Redis", WRITES), ("Redis: writes, WAIT 1", &[]), &redis),
+            (("durable writes, then Valkey", WRITES), ("Valkey: writes, WAIT 1", &[]), &valkey),
         ];
         self.run_rounds(progress, |run| run.measure_pairs(&run.nodes_of(&nodes), &pairs))?;
         nodes.cluster.stop()
@@ -95,27 +94,27 @@ pub(super) fn start_etcd(data: &Path) -> Result<Other> {
 }
 
 /// Starts a primary, which serves the clients and syncs every write to disk, and two replicas.
-pub(super) fn start_redis(data: &Path) -> Result<Other> {
+pub(super) fn start_valkey(data: &Path) -> Result<Other> {
     let first = Ports::XTASK.take(SIZE)?;
-    let mut redis = Other { processes: Vec::new(), addresses: vec![(Ipv4Addr::LOCALHOST, first).into()] };
+    let mut valkey = Other { processes: Vec::new(), addresses: vec![(Ipv4Addr::LOCALHOST, first).into()] };
     for number in 0..SIZE {
         let directory = data.join(number.to_string());
         directory::create(&directory)?;
-        let mut command = Command::new("redis-server");
+        let mut command = Command::new("valkey-server");
         command.args(["--port", &(first + number).to_string(), "--bind", "127.0.0.1", "--dir"]).arg(directory);
         command.args(["--save", "", "--appendonly", "yes", "--appendfsync", "always"]);
         if number > 0 {
             command.args(["--replicaof", "127.0.0.1", &first.to_string()]);
         }
-        redis.processes.push(start(command)?);
+        valkey.processes.push(start(command)?);
     }
     let cli = |arguments: &[&str]| {
-        let output = Command::new("redis-cli").args(["-p", &first.to_string()]).args(arguments).output();
+        let output = Command::new("valkey-cli").args(["-p", &first.to_string()]).args(arguments).output();
         output.map(|output| String::from_utf8_lossy(&output.stdout).into_owned()).unwrap_or_default()
     };
     let replicas = || cli(&["INFO", "replication"]).matches("state=online").count();
-    wait_until("Redis is ready", SETTLE_TIMEOUT, || replicas() == usize::from(SIZE - 1))?;
-    Ok(redis)
+    wait_until("Valkey is ready", SETTLE_TIMEOUT, || replicas() == usize::from(SIZE - 1))?;
+    Ok(valkey)
 }
 
 fn start(mut command: Command) -> Result<Process> {

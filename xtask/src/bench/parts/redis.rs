@@ -1,8 +1,8 @@
-//! Compares the strong Redis port of three nodes with Redis, and with HTTP on the same nodes. Clients connect to the
-//! leader, as they do to Redis's primary. On Debian, it needs the package `redis-server`.
+//! Compares the strong Redis port of three nodes with Valkey, and with HTTP on the same nodes. Clients connect to the
+//! leader, as they do to Valkey's primary.
 //!
-//! `redis-benchmark` cannot follow each `SET` with `WAIT`. So it measures Redis without waiting for a replica, which
-//! favours Redis, and the load generator for other stores measures both sides with equal durability.
+//! `valkey-benchmark` cannot follow each `SET` with `WAIT`. So it measures Valkey without waiting for a replica, which
+//! favours Valkey, and the load generator for other stores measures both sides with equal durability.
 
 use std::net::{Ipv4Addr, SocketAddr};
 use std::path::Path;
@@ -13,7 +13,7 @@ use quorate_local::Ports;
 use serde_json::{Value, json};
 
 use super::leaders::leader;
-use super::others::start_redis;
+use super::others::start_valkey;
 use super::speed::{Line, Servers};
 use super::{CONNECTIONS, KEYS, Run, SIZE, STRONG_READS, STRONG_WRITES, VALUE_BYTES};
 use crate::bench::load::Client;
@@ -22,7 +22,7 @@ use crate::support::cluster::Plan;
 use crate::support::progress::Progress;
 use crate::support::{command, usage};
 
-/// The requests of one run of `redis-benchmark`, which has no option for a duration.
+/// The requests of one run of `valkey-benchmark`, which has no option for a duration.
 const REQUESTS: u32 = 50_000;
 
 impl Run<'_> {
@@ -30,14 +30,14 @@ impl Run<'_> {
     pub(in crate::bench) fn redis(&mut self, progress: &mut Progress, program: &Path) -> Result<()> {
         let first_port = Ports::XTASK.take(2 * SIZE)?;
         let plan = Plan { first_redis_port: Some(first_port), ..self.plan(SIZE, "redis-protocol", &[])? };
-        let nodes = progress.part("nodes, Redis", |_| self.start_plan(&plan))?;
-        let redis = start_redis(&self.data.join("redis-primary"))?;
+        let nodes = progress.part("nodes, Valkey", |_| self.start_plan(&plan))?;
+        let valkey = start_valkey(&self.data.join("valkey-primary"))?;
         self.run_rounds(progress, |run| {
             let number: u16 = leader(&nodes.addresses)?.trim_start_matches("node-").parse()?;
             let port = [SocketAddr::from((Ipv4Addr::LOCALHOST, first_port + number - 1))];
             let http = Servers { addresses: &nodes.addresses[usize::from(number - 1)..][..1], ..run.nodes_of(&nodes) };
             let own = Servers { client: Client::Other(program, "quorate"), addresses: &port, ids: http.ids.clone() };
-            let mut lines = run.compare_redis(&own, &redis.servers(program, "redis"))?;
+            let mut lines = run.compare_valkey(&own, &valkey.servers(program, "redis"))?;
             if !run.is_brief {
                 lines.extend(run.compare_http(&own, &http)?);
                 lines.extend(hot_counter("strong", &own)?);
@@ -46,17 +46,19 @@ impl Run<'_> {
             }
             Ok(lines)
         })?;
-        self.remarks.push(format!("Redis commands without `WAIT 1`: {REQUESTS} requests by `redis-benchmark`"));
+        self.remarks.push(format!("Redis commands without `WAIT 1`: {REQUESTS} requests by `valkey-benchmark`"));
         nodes.cluster.stop()
     }
 
-    fn compare_redis(&self, own: &Servers<'_>, redis: &Servers<'_>) -> Result<Vec<Line>> {
-        let mut lines =
-            self.measure_pairs(own, &[(("SET, against Redis with WAIT 1", &[]), ("Redis: SET, WAIT 1", &[]), redis)])?;
-        for (what, test) in [("SET, against Redis without WAIT", "set"), ("GET", "get")] {
-            let (ours, theirs) = (benchmark(own, test)?, benchmark(redis, test)?);
-            lines
-                .extend([(what.into(), ours, Some(theirs)), (format!("Redis: {}", test.to_uppercase()), theirs, None)]);
+    fn compare_valkey(&self, own: &Servers<'_>, valkey: &Servers<'_>) -> Result<Vec<Line>> {
+        let mut lines = self
+            .measure_pairs(own, &[(("SET, against Valkey with WAIT 1", &[]), ("Valkey: SET, WAIT 1", &[]), valkey)])?;
+        for (what, test) in [("SET, against Valkey without WAIT", "set"), ("GET", "get")] {
+            let (ours, theirs) = (benchmark(own, test)?, benchmark(valkey, test)?);
+            lines.extend([
+                (what.into(), ours, Some(theirs)),
+                (format!("Valkey: {}", test.to_uppercase()), theirs, None),
+            ]);
         }
         Ok(lines)
     }
@@ -82,9 +84,9 @@ fn hot_counter(port: &str, servers: &Servers<'_>) -> Result<[Line; 2]> {
     Ok([(format!("{port} INCR on one key"), incr, Some(set)), (format!("{port} SET"), set, None)])
 }
 
-/// Runs one test of `redis-benchmark`, which fails at the first error response.
+/// Runs one test of `valkey-benchmark`, which fails at the first error response.
 fn benchmark(servers: &Servers<'_>, test: &str) -> Result<Statistics> {
-    let mut benchmark = Command::new("redis-benchmark");
+    let mut benchmark = Command::new("valkey-benchmark");
     benchmark.args(["-p", &servers.addresses[0].port().to_string(), "-t", test, "-n", &REQUESTS.to_string()]);
     benchmark.args(["-c", &CONNECTIONS.to_string(), "-d", &VALUE_BYTES.to_string()]);
     if test != "incr" {
@@ -94,10 +96,10 @@ fn benchmark(servers: &Servers<'_>, test: &str) -> Result<Statistics> {
     let report = command::output(&mut benchmark)?;
     let used = usage::cpu_time(&servers.ids)?.saturating_sub(before);
     let statistics = parse_report(&report).and_then(|statistics| Statistics::of(&statistics, used));
-    statistics.with_context(|| format!("the output of redis-benchmark lacks the expected figures:\n{report}"))
+    statistics.with_context(|| format!("the output of valkey-benchmark lacks the expected figures:\n{report}"))
 }
 
-/// Converts a report of `redis-benchmark` to the form of `quorate bench --json`.
+/// Converts a report of `valkey-benchmark` to the form of `quorate bench --json`.
 fn parse_report(report: &str) -> Option<Value> {
     let number = |text: &str| text.split_whitespace().next()?.parse::<f64>().ok();
     let latency_us = |percentile: f64| {
