@@ -23,14 +23,17 @@ pub(super) struct Clients {
 }
 
 impl Clients {
-    pub(super) fn start(plan: &Plan, clients: Vec<Client>) -> Self {
+    /// Starts each group of clients on the nodes of its plan.
+    pub(super) fn start<const N: usize>(groups: [(&Plan, Vec<Client>); N]) -> Self {
         let ((sender, requests), stopped) = (mpsc::channel(), Arc::new(AtomicBool::new(false)));
-        let spawn = |(index, client): (usize, Client)| {
+        let spawn = |(index, (plan, client)): (usize, (&Plan, Client))| {
             let connection = Connection::new(plan, client.api, client.lifetime, index, sender.clone());
             let (name, stopped) = (format!("{}, {:?}", client.name, client.api), stopped.clone());
             thread::spawn(move || drive(client, connection, &stopped).context(name))
         };
-        Self { threads: clients.into_iter().enumerate().map(spawn).collect(), requests, stopped }
+        let clients =
+            groups.into_iter().flat_map(|(plan, clients)| clients.into_iter().map(move |client| (plan, client)));
+        Self { threads: clients.enumerate().map(spawn).collect(), requests, stopped }
     }
 
     /// Returns the requests that have completed since the last call.

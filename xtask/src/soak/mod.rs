@@ -1,5 +1,5 @@
-//! `cargo xtask soak`: hours of mixed load on three real nodes, with restarts. It fails unless nothing is lost, and
-//! memory, disk use, file descriptors and p99 latency stay flat.
+//! `cargo xtask soak`: hours of mixed load on two regions of three real nodes, with restarts. It fails unless nothing is
+//! lost, and memory, disk use, file descriptors and p99 latency stay flat.
 //!
 //! `workloads` check for losses, `window` measures the nodes, and `flatness` judges the measurements.
 
@@ -7,6 +7,7 @@ mod api;
 mod clients;
 mod connection;
 mod flatness;
+mod regions;
 mod resp;
 mod window;
 mod workloads;
@@ -21,11 +22,12 @@ use clap::Args;
 use quorate_local::{Ports, Signal};
 
 use self::clients::Clients;
+use self::regions::Regions;
 use self::window::Window;
 use self::workloads::Client;
 use crate::build::server;
 use crate::demo::interruption;
-use crate::support::cluster::{Cluster, Plan, SIZE};
+use crate::support::cluster::{self, Cluster, Plan, SIZE};
 use crate::support::directory;
 use crate::support::progress::Progress;
 use crate::support::workspace::Workspace;
@@ -34,9 +36,9 @@ use crate::support::workspace::Workspace;
 const WINDOW: Duration = Duration::from_secs(60);
 const WINDOWS_MIN: u32 = 12;
 const WINDOWS_PER_RESTART: u32 = 5;
-/// A restart would hide a leak, so `node-3` never restarts. `node-1` is the first Raft leader.
-const RESTARTS: [(&str, Signal); 4] =
-    [("node-1", Signal::KILL), ("node-2", Signal::TERM), ("node-1", Signal::TERM), ("node-2", Signal::KILL)];
+/// A restart would hide a leak, so one node of each region never restarts. `node-1` is the first Raft leader.
+const RESTARTS: [(usize, Signal); 6] =
+    [(0, Signal::KILL), (3, Signal::TERM), (1, Signal::TERM), (4, Signal::KILL), (0, Signal::TERM), (1, Signal::KILL)];
 /// A cache that is still filling looks like a leak, so the nodes get the smallest one.
 const FLAGS: [&str; 2] = ["--cache-size", "16MiB"];
 const TRAINING_LENGTH: Duration = Duration::from_secs(15);
@@ -55,7 +57,7 @@ pub(crate) struct Options {
 pub(crate) fn run(workspace: &Workspace, progress: &mut Progress, options: &Options) -> Result<()> {
     let built = server::given_or(options.binary.as_ref(), || server::fast(workspace, progress))?;
     let plan = plan(workspace, &built)?;
-    progress.log(&format!("{} on three nodes in {}", humantime::format_duration(options.length), plan.data.display()));
+    progress.log(&format!("{} on six nodes in {}", humantime::format_duration(options.length), plan.data.display()));
     soak(&plan, options.length)
         .with_context(|| format!("the soak test failed; logs and data are in {}", plan.data.display()))?;
     directory::remove(&plan.data)
@@ -70,7 +72,7 @@ pub(crate) fn train_pgo(workspace: &Workspace, binary: &Path) -> Result<()> {
     let (_never, interrupted) = mpsc::channel();
     cluster.wait_until_ready(&interrupted)?;
     let unthrottled = |client| Client { steps_per_second: u32::MAX, ..client };
-    let mut clients = Clients::start(&plan, workloads::mix().into_iter().map(unthrottled).collect());
+    let mut clients = Clients::start([(&plan, workloads::mix().into_iter().map(unthrottled).collect())]);
     thread::sleep(TRAINING_LENGTH);
     clients.finish()?;
     cluster.stop()?;
@@ -84,17 +86,19 @@ fn plan(workspace: &Workspace, built: &Path) -> Result<Plan> {
     // Nodes restart from a copy, because a build may replace the original during the run.
     let binary = data.join("quorate");
     fs::copy(built, &binary).with_context(|| format!("cannot copy {}", built.display()))?;
-    let (first_port, first_redis_port) = (Ports::XTASK.take(SIZE)?, Some(Ports::XTASK.take(2 * SIZE)?));
+    let (first_port, first_redis_port) = (Ports::XTASK.take(regions::NODES)?, Some(Ports::XTASK.take(2 * SIZE)?));
     let flags = FLAGS.map(Into::into).into();
     Ok(Plan { binary, first_port, first_redis_port, size: SIZE, flags, data })
 }
 
 fn soak(plan: &Plan, length: Duration) -> Result<()> {
     let interrupted = interruption()?;
-    let mut cluster = plan.start()?;
-    cluster.wait_until_ready(&interrupted)?;
-    let clients = Clients::start(plan, workloads::mix());
-    let mut run = Run { plan, clients, cluster, interrupted, began: Instant::now() };
+    let regions = Regions::of(plan);
+    let cluster = regions.start(&interrupted)?;
+    let [mut home, remote] = workloads::feeds();
+    home.extend(workloads::mix());
+    let clients = Clients::start([(plan, home), (&regions.remote_endpoints(), remote)]);
+    let mut run = Run { regions, clients, cluster, interrupted, began: Instant::now() };
     let windows = run.measure(length)?;
     let (report, flat) = flatness::judge(&window::series(&windows), length);
     println!("\n{report}");
@@ -104,7 +108,7 @@ fn soak(plan: &Plan, length: Duration) -> Result<()> {
 }
 
 struct Run<'a> {
-    plan: &'a Plan,
+    regions: Regions<'a>,
     clients: Clients,
     cluster: Cluster,
     interrupted: Receiver<()>,
@@ -116,27 +120,30 @@ impl Run<'_> {
     fn measure(&mut self, length: Duration) -> Result<Vec<Window>> {
         let count = u32::try_from(length.as_secs() / WINDOW.as_secs())?.max(WINDOWS_MIN);
         let (each, mut restarts, mut windows) = (length / count, RESTARTS.iter().cycle(), Vec::new());
-        println!("{}", window::HEADER);
+        println!("{}", window::header());
         for number in 1..=count {
             let mut remark = String::new();
             if number % WINDOWS_PER_RESTART == 0
-                && let Some(&(name, signal)) = restarts.next()
+                && let Some(&(node, signal)) = restarts.next()
             {
-                self.restart(name, signal, each / 6)?;
+                self.restart(node, signal, each / 6)?;
+                let name = cluster::name(node);
                 remark = format!("  {name} {}", if signal == Signal::KILL { "killed" } else { "restarted" });
             }
             self.wait_until(self.began + each * number)?;
-            let window = Window::measure(self.plan, &self.cluster, each * number, self.clients.take_requests())?;
+            let window =
+                Window::measure(&self.regions.all, &self.cluster, each * number, self.clients.take_requests())?;
             println!("{window}{remark}");
             windows.push(window);
         }
         Ok(windows)
     }
 
-    fn restart(&mut self, name: &str, signal: Signal, downtime: Duration) -> Result<()> {
-        self.cluster.end(name, signal)?;
+    fn restart(&mut self, node: usize, signal: Signal, downtime: Duration) -> Result<()> {
+        let name = cluster::name(node);
+        self.cluster.end(&name, signal)?;
         self.wait_until(Instant::now() + downtime)?;
-        self.cluster.restart_node(self.plan, name)?;
+        self.cluster.restart_node(self.regions.plan_of(node), &name)?;
         self.cluster.wait_until_ready(&self.interrupted)
     }
 

@@ -7,12 +7,19 @@ use anyhow::Result;
 
 use super::connection::Request;
 use super::flatness::{DESCRIPTORS, DISK, LATENCY, MEMORY, Series};
+use super::regions::NODES;
 use crate::support::cluster::{self, Cluster, Plan};
 use crate::support::{directory, usage};
 
-pub(super) const HEADER: &str =
-    "   time  requests  failed   p99 ms           memory MiB             disk MiB     descriptors   load";
 const MIB: f64 = 1_048_576.0;
+
+pub(super) fn header() -> String {
+    let (wide, narrow) = (7 * usize::from(NODES), 5 * usize::from(NODES) + 1);
+    format!(
+        "   time  requests  failed   p99 ms{:>wide$}{:>wide$}{:>narrow$}   load",
+        "memory MiB", "disk MiB", "descriptors"
+    )
+}
 
 pub(super) struct Window {
     end: Duration,
@@ -73,7 +80,7 @@ pub(super) fn series(windows: &[Window]) -> Vec<Series> {
         samples: windows.iter().map(|window| (window.end, value(window))).collect(),
     };
     let mut all = vec![series("p99 latency, ms".to_owned(), LATENCY, &|window| window.p99_ms)];
-    for node in 0..cluster::SIZE.into() {
+    for node in 0..NODES.into() {
         let name = cluster::name(node);
         all.extend([
             series(format!("memory of {name}, MiB"), MEMORY, &|window| window.nodes[node].memory_mib),

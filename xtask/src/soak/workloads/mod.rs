@@ -1,9 +1,10 @@
 //! The clients of the soak test. Each knows from its own requests what the cluster must return.
 //!
-//! With three nodes there are no fallback nodes, so reads of eventual keys also see every acknowledged write. The live
+//! With three nodes in a region there are no fallback nodes, so reads of eventual keys also see every acknowledged write. The live
 //! data is bounded, so any growth is the cluster's.
 
 mod counter;
+mod feed;
 mod lock;
 mod registers;
 mod set;
@@ -16,6 +17,7 @@ use std::time::Duration;
 use anyhow::{Context, Result};
 
 use self::counter::Counter;
+use self::feed::Producer;
 use self::lock::Contender;
 use self::registers::Registers;
 use self::set::Set;
@@ -25,7 +27,7 @@ use super::connection::Api::{Eventual, RedisEventual, RedisStrong, Strong};
 use super::connection::Lifetime::{Long, Short};
 use super::connection::{Api, Connection, Lifetime};
 
-/// How long a lock, a watch or a final read may make no progress.
+/// How long a lock, a watch, a feed or a final read may make no progress.
 const STALL_MAX: Duration = Duration::from_secs(60);
 
 /// An error means that the cluster has violated a guarantee. A failed request is none.
@@ -78,6 +80,24 @@ pub(super) fn mix() -> Vec<Client> {
         }
     }
     all
+}
+
+/// Returns the clients of two regions. Each region writes some keys, and follows those of both in its change feed.
+pub(super) fn feeds() -> [Vec<Client>; 2] {
+    let client = |name, steps_per_second, workload: Box<dyn Workload>| Client {
+        name,
+        api: Eventual,
+        lifetime: Long,
+        steps_per_second,
+        workload,
+    };
+    let mut regions = [Vec::new(), Vec::new()];
+    for (origin, prefix) in ["feed/home/", "feed/remote/"].into_iter().enumerate() {
+        let mut producer = Producer::new(prefix);
+        regions.iter_mut().for_each(|clients| clients.push(client("feed consumer", 1, Box::new(producer.consumer()))));
+        regions[origin].push(client("feed producer", 5, Box::new(producer)));
+    }
+    regions
 }
 
 /// Retries a read of the final checks, which must not be skipped.
