@@ -258,7 +258,7 @@ fn repair(data_dir: &Path) -> ExitCode {
 
 fn serve_node(arguments: ServeArguments) -> ExitCode {
     let mut builder = tokio::runtime::Builder::new_multi_thread();
-    builder.on_thread_park(crate::server::process::yielding::yield_if_quick);
+    builder.thread_name("io-worker").on_thread_park(crate::server::process::yielding::yield_if_quick);
     let runtime = match builder.worker_threads(config::connection_threads()).enable_all().build() {
         Ok(runtime) => runtime,
         Err(error) => return fail(&error, 1),

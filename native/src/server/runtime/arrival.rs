@@ -1,4 +1,4 @@
-//! Encoded peer messages on their way to a state machine. Its thread decodes them, so that their parts are allocated,
+//! Encoded peer messages on their way to a state machine. Its turn decodes them, so that their parts are allocated,
 //! used and freed by one thread.
 
 use bytes::Bytes;

@@ -62,7 +62,7 @@ pub(super) enum ControlInput {
     Follow(Option<Duration>),
 }
 
-/// An input of a shard's thread.
+/// An input of a shard.
 pub(super) enum ShardInput {
     /// Messages from a peer.
     Messages(Arrival),

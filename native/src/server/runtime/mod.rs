@@ -9,10 +9,12 @@ mod callers;
 mod clock;
 mod cluster_ids;
 mod control;
+mod driver;
 mod evaluators;
 mod event_sink;
 mod fatal;
 mod inbox;
+mod inline;
 mod input;
 mod interval;
 mod liveness;
@@ -65,6 +67,7 @@ use self::callers::Caller;
 pub(crate) use self::callers::{ReplyBudget, TimedReply};
 use self::clock::Clock;
 use self::control::ControlMachine;
+use self::driver::Driver;
 use self::evaluators::Evaluators;
 use self::event_sink::EventSink;
 use self::inbox::Inbox;
@@ -72,7 +75,7 @@ pub(crate) use self::input::Regions;
 use self::input::{ControlInput, PageSender, ShardInput, StrongInput};
 use self::interval::Interval;
 use self::liveness::Pulse;
-use self::machine::Inspection;
+use self::machine::{Inspection, Machine};
 use self::outbox::Outbox;
 use self::shard::ShardMachine;
 use self::startup::StateMachines;
@@ -86,6 +89,7 @@ use crate::server::observability::metrics::Metrics;
 use crate::server::observability::spans::{self, Tracer};
 use crate::server::observability::watch::{Place, Viewer, Watch};
 use crate::server::peer::{self, Lane, PeerIdentity, Peers, Secret};
+use crate::server::process::blocking;
 use crate::server::security::tls::TlsClient;
 use crate::server::security::tokens::Tokens;
 use crate::server::storage::Store;
@@ -188,13 +192,13 @@ impl Runtime {
         let mut pulses = Vec::new();
         for (index, (shard, inputs)) in loaded.shards.into_iter().zip(shard_inputs).enumerate() {
             let machine =
-                ShardMachine::new(shard, clock, Outbox::relayed(peers.clone()), control.clone(), event_sink.clone());
-            pulses.extend(machine::spawn(format!("shard-{index}"), clock, store.clone(), machine, inputs)?);
+                ShardMachine::new(shard, clock, Outbox::new(peers.clone()), control.clone(), event_sink.clone());
+            pulses.extend(spawn(format!("shard-{index}"), clock, store.clone(), machine, inputs)?);
         }
         let (outbox, evaluators) = (Outbox::relayed(peers.clone()), Arc::new(Evaluators::new(strong.downgrade())));
         let machine =
             StrongMachine::new(loaded.strong, outbox, control.clone(), evaluators.clone(), event_sink.clone());
-        pulses.extend(machine::spawn("strong".into(), clock, store.clone(), machine, strong_inputs)?);
+        pulses.extend(spawn("strong".into(), clock, store.clone(), machine, strong_inputs)?);
         let (left_sender, left) = shared::channel(false);
         let (events, _) = broadcast::channel(EVENTS_WAITING_MAX);
         let discovery = Discovery::new(settings);
@@ -210,7 +214,7 @@ impl Runtime {
             left_sender,
         );
         let (cluster_ids, replication) = (machine.cluster_ids.clone(), machine.replication.clone());
-        pulses.extend(machine::spawn("control".into(), clock, store.clone(), machine, control_inputs)?);
+        pulses.extend(spawn("control".into(), clock, store.clone(), machine, control_inputs)?);
         let interval = Interval::start(store.clone())?;
         Ok(Arc::new(Self {
             cluster_ids,
@@ -558,6 +562,23 @@ impl Runtime {
     }
 }
 
+/// Runs a state machine until its input channel closes. Returns the liveness probes of its threads.
+fn spawn<M: Machine>(
+    name: String,
+    clock: Clock,
+    store: Store,
+    machine: M,
+    inputs: mpsc::Receiver<M::Input>,
+) -> io::Result<Vec<Pulse>> {
+    let (driver, pulses) = Driver::new(&name, clock, store, machine, inputs)?;
+    let thread = std::thread::Builder::new().name(name);
+    match M::STEPS.filter(|_| blocking::is_supported()) {
+        Some(steps) => inline::spawn(driver, steps, thread)?,
+        None => drop(thread.spawn(move || driver.run())?),
+    }
+    Ok(pulses)
+}
+
 /// Sends an input to a state machine, and waits for its reply. Returns `None` if the state machine sends none.
 async fn call<I, T>(machine: &mpsc::Sender<I>, input: impl FnOnce(oneshot::Sender<T>) -> I) -> Option<T> {
     let (reply, receiver) = oneshot::channel();
@@ -565,7 +586,7 @@ async fn call<I, T>(machine: &mpsc::Sender<I>, input: impl FnOnce(oneshot::Sende
     receiver.await.ok()
 }
 
-/// Runs `inspector` on a state machine's thread, between two steps.
+/// Runs `inspector` between two steps of a state machine.
 async fn inspect<I, M: 'static, T: Send + 'static>(
     machine: &mpsc::Sender<I>,
     input: fn(Inspection<M>) -> I,

@@ -1,16 +1,17 @@
-//! Drives a shard on its own thread, and matches its replies to the waiting callers.
+//! Drives a shard, and matches its replies to the waiting callers.
 
 use std::collections::HashMap;
+use std::task::Waker;
 use std::time::Duration;
 
 use quorate_core::effects::Outputs;
 use quorate_core::error::RequestError;
 use quorate_core::event::OperationKind;
 use quorate_core::id::Token;
-use quorate_core::shard::{Input, Output, Request, Shard};
+use quorate_core::shard::{Input, Operation, Output, Request, Shard};
 use quorate_core::storage::Seq;
 use quorate_core::time::Time;
-use tokio::sync::mpsc;
+use tokio::sync::mpsc::{self, error::TrySendError};
 
 use super::callers::{Callers, respond};
 use super::clock::Clock;
@@ -22,10 +23,15 @@ use super::outbox::Outbox;
 use super::peer_spans::PeerSpans;
 use crate::server::observability::spans::Recording;
 use crate::server::observability::trace;
+use crate::server::process::blocking::blocking;
 use crate::server::storage::{Store, Writer};
 
 /// The interval at which the shard is given the wall-clock time.
 const WALL_INTERVAL: Duration = Duration::from_secs(1);
+/// The bytes of a value that count as one more step.
+const STEP_BYTES: usize = 512;
+/// The steps that a change of a CRDT counts as.
+const CHANGE_STEPS: usize = 8;
 
 pub(super) struct ShardMachine {
     pub(super) shard: Shard<Store>,
@@ -92,7 +98,9 @@ impl ShardMachine {
                 Output::Wake { at } => due.wake = Some(at),
                 Output::Control(event) => {
                     // Cannot deadlock: the control plane never blocks on a shard.
-                    let _ = self.control.blocking_send(ControlInput::Shard(event));
+                    if let Err(TrySendError::Full(input)) = self.control.try_send(ControlInput::Shard(event)) {
+                        blocking(|| drop(self.control.blocking_send(input)));
+                    }
                 }
                 Output::Failed(error) => die(&error),
                 Output::Event(event) => {
@@ -105,10 +113,29 @@ impl ShardMachine {
     }
 }
 
+/// Estimates the work for an input, in steps with small values.
+fn steps(input: &ShardInput) -> usize {
+    let of_bytes = |bytes: usize| 1 + bytes / STEP_BYTES;
+    let of_request = |request: &Request| match &request.operation {
+        Operation::Get => 1,
+        Operation::Write { value, .. } => of_bytes(value.value().map_or(0, |value| value.bytes.len())),
+        // It rewrites a value of unknown size.
+        Operation::Change { .. } => CHANGE_STEPS,
+    };
+    match input {
+        ShardInput::Messages(arrival) => arrival.frames.iter().map(|frame| of_bytes(frame.len())).sum(),
+        ShardInput::Request { request, .. } => of_request(request),
+        ShardInput::Batch { requests, .. } => requests.iter().map(of_request).sum(),
+        _ => usize::MAX,
+    }
+}
+
 impl Machine for ShardMachine {
     type Input = ShardInput;
 
     const WRITER: Option<Writer> = Some(Writer::Eventual);
+
+    const STEPS: Option<fn(&ShardInput) -> usize> = Some(steps);
 
     fn on_input(&mut self, now: Time, input: ShardInput) -> Due {
         match input {
@@ -188,8 +215,11 @@ impl Machine for ShardMachine {
         self.shard.storage().has_loads()
     }
 
+    fn start_loads(&self, waker: &Waker) {
+        self.shard.storage().start_loads(waker);
+    }
+
     fn flush_outputs(&mut self) {
-        self.shard.storage().start_loads();
         self.outbox.hand_over_with(self.callers.take_replies());
     }
 }

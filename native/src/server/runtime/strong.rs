@@ -1,6 +1,7 @@
 //! Drives the strong keys' state machine on its own thread, and matches its replies to the waiting callers.
 
 use std::sync::Arc;
+use std::task::Waker;
 
 use quorate_core::id::Token;
 use quorate_core::storage::Seq;
@@ -188,8 +189,11 @@ impl Machine for StrongMachine {
         self.strong.storage().has_loads()
     }
 
+    fn start_loads(&self, waker: &Waker) {
+        self.strong.storage().start_loads(waker);
+    }
+
     fn flush_outputs(&mut self) {
-        self.strong.storage().start_loads();
         let replies = std::mem::take(&mut self.replies);
         self.outbox.hand_over_with((!replies.is_empty()).then_some(move || deliver(replies)));
     }

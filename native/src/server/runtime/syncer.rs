@@ -5,7 +5,8 @@ use std::io;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::mpsc::{Receiver, Sender, channel};
-use std::thread::{self, Thread};
+use std::task::Waker;
+use std::thread;
 
 use quorate_core::storage::Seq;
 
@@ -15,8 +16,8 @@ use super::liveness::Pulse;
 use crate::server::process::yielding::yield_if_quick;
 use crate::server::storage::{Store, Writer};
 
-/// The last batch to make durable, and the thread to wake afterwards.
-type SyncRequest = (Seq, Thread);
+/// The last batch to make durable, and the state machine to wake afterwards.
+type SyncRequest = (Seq, Waker);
 
 /// The state machine's handle. Dropping it stops the thread.
 pub(super) struct Syncer {
@@ -37,16 +38,15 @@ impl Syncer {
         Ok((Self { requests, requested: Seq(0), durable, reported: Seq(0) }, pulse))
     }
 
-    /// Requests a sync of the batches up to `upto`, followed by a wake-up. Must be called on the state machine's
-    /// thread.
-    pub(super) fn request_sync(&mut self, upto: Seq) {
+    /// Requests a sync of the batches up to `upto`, followed by a wake-up.
+    pub(super) fn request_sync(&mut self, upto: Seq, waker: &Waker) {
         self.requested = upto;
-        self.requests.send((upto, thread::current())).expect("the thread lives as long as its handle");
+        self.requests.send((upto, waker.clone())).expect("the thread lives as long as its handle");
     }
 
     /// Requests a sync that no batch waits for.
-    pub(super) fn flush(&mut self) {
-        self.request_sync(self.requested);
+    pub(super) fn flush(&mut self, waker: &Waker) {
+        self.request_sync(self.requested, waker);
     }
 
     /// Returns true if more batches have become durable since the last report.
@@ -90,7 +90,7 @@ fn run(
             store.throttle(writer);
         }
         durable.store(upto.0, Ordering::Release);
-        machine.unpark();
+        machine.wake();
     }
 }
 
@@ -98,6 +98,7 @@ fn run(
 mod tests {
     use std::time::{Duration, Instant};
 
+    use super::super::wake;
     use super::*;
 
     #[test]
@@ -106,7 +107,7 @@ mod tests {
         let (mut syncer, _) = Syncer::start("test", clock, Store::in_memory(), None).expect("a thread");
         assert!(syncer.is_idle() && syncer.take_durable().is_none());
         for upto in [Seq(3), Seq(4)] {
-            syncer.request_sync(upto);
+            syncer.request_sync(upto, &wake::after_ready_tasks());
             assert!(!syncer.is_idle());
             let begun = Instant::now();
             while !syncer.has_progress() {

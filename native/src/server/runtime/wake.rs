@@ -34,7 +34,7 @@ impl Wake for Unpark {
 }
 
 /// Puts the task behind those that are ready. Unlike `yield_now`, it costs no system call.
-async fn requeue() {
+pub(super) async fn requeue() {
     let mut has_waited = false;
     poll_fn(|context| {
         if std::mem::replace(&mut has_waited, true) {

@@ -22,6 +22,7 @@ use super::source::{Direct, Row, Source, TableVersion};
 use super::table::{Table, Write};
 use super::values::{Folder, MEDIUM_BYTES, Pointer, Values};
 use super::volume::Volume;
+use crate::server::process::blocking::blocking;
 
 /// The size above which the pending record is written to the journal without waiting for a flush.
 const RECORD_BYTES_MAX: usize = 1_024 * 1_024;
@@ -294,9 +295,9 @@ impl<F: Folder> Journaled<F> {
         drop((unflushed, unreferenced));
         match pending {
             ..=RECORD_BYTES_MAX => Ok(()),
-            _ if defers && pending <= 2 * BACKLOG_BYTES_MAX => self.try_flush().map(drop),
+            _ if defers && pending <= 2 * BACKLOG_BYTES_MAX => blocking(|| self.try_flush()).map(drop),
             // A last resort for the other rows, which cannot be rejected and have flow control of their own.
-            _ => self.flush(),
+            _ => blocking(|| self.flush()),
         }
     }
 

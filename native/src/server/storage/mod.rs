@@ -36,6 +36,7 @@ mod volume;
 use std::io;
 use std::path::Path;
 use std::sync::{Arc, Mutex};
+use std::task::Waker;
 
 use bytes::Bytes;
 use quorate_core::cluster_version::ClusterVersion;
@@ -188,9 +189,9 @@ impl Store {
         if let Reads::Prefetched(prefetcher) = &self.reads { Some(prefetcher) } else { None }
     }
 
-    /// Starts to load what dry runs have missed. The calling thread is unparked when there are results.
-    pub(crate) fn start_loads(&self) {
-        self.prefetcher().into_iter().for_each(Prefetcher::start_loads);
+    /// Starts to load what dry runs have missed. `waker` is woken when there are results.
+    pub(crate) fn start_loads(&self, waker: &Waker) {
+        self.prefetcher().into_iter().for_each(|prefetcher| prefetcher.start_loads(waker));
     }
 
     /// Makes the loaded rows available to reads.

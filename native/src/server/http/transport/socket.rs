@@ -6,7 +6,7 @@ use std::sync::{Arc, Mutex};
 use std::task::{Context, Poll, ready};
 
 use futures_util::future::BoxFuture;
-use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
+use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, ReadBuf};
 use tokio::time::Instant;
 
 use crate::server::http::common::error::ApiError;
@@ -121,15 +121,8 @@ impl AsyncRead for Watched {
             return Poll::Ready(Err(self.reject_head(context)));
         }
         let before = buffer.filled().len();
-        let read = if allowance >= buffer.remaining() {
-            Pin::new(&mut self.stream).poll_read(context, buffer)
-        } else {
-            let mut part = ReadBuf::new(buffer.initialize_unfilled_to(allowance));
-            let read = Pin::new(&mut self.stream).poll_read(context, &mut part);
-            let bytes = part.filled().len();
-            buffer.advance(bytes);
-            read
-        };
+        // Unlike a slice of the buffer, this does not have to zero it first.
+        let read = Pin::new(&mut (&mut self.stream).take(allowance as u64)).poll_read(context, buffer);
         let (mut activity, bytes) = (locked(&self.activity), buffer.filled().len() - before);
         activity.blocked.read = read.is_pending();
         activity.note_read(bytes);

@@ -7,6 +7,7 @@ mod pool;
 use std::cell::Cell;
 use std::collections::HashSet;
 use std::sync::{Arc, Mutex};
+use std::task::Waker;
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
@@ -22,6 +23,7 @@ use super::locked;
 use super::source::{Range, Row, Source, TableVersion};
 use super::table::Table;
 use super::values::{Folder, Pointer};
+use crate::server::process::blocking::blocking;
 
 /// The time without loads after which the buffer expires, so that the scrub and retries reach the disk.
 const RETENTION: Duration = Duration::from_secs(1);
@@ -75,10 +77,10 @@ impl<F: Folder> Prefetcher<F> {
     }
 
     /// Starts the new jobs. Call it every millisecond while work waits.
-    pub(super) fn start_loads(&self) {
+    pub(super) fn start_loads(&self, waker: &Waker) {
         let mut state = locked(&self.state);
         if !state.unfinished.is_empty() {
-            self.pool.submit(state.new.drain(..));
+            self.pool.submit(state.new.drain(..), waker);
         }
     }
 
@@ -116,7 +118,8 @@ impl<F: Folder> Prefetcher<F> {
     pub(super) fn get(&self, table: Table, key: &[u8]) -> Row {
         let store = &self.pool.store;
         let read = || Read::Get(table, Bytes::copy_from_slice(key));
-        self.replay(|replay| store.get_from(replay, table, key), read).unwrap_or_else(|| store.get(table, key))
+        self.replay(|replay| store.get_from(replay, table, key), read)
+            .unwrap_or_else(|| blocking(|| store.get(table, key)))
     }
 
     pub(super) fn scan(
@@ -129,7 +132,7 @@ impl<F: Folder> Prefetcher<F> {
         let (store, copy) = (&self.pool.store, Bytes::copy_from_slice);
         let read = || Read::Scan { table, from: copy(from), to: to.map(copy), rows: limit.rows, bytes: limit.bytes };
         let replayed = self.replay(|replay| store.scan_from(replay, table, from, to, limit), read);
-        replayed.unwrap_or_else(|| store.scan(table, from, to, limit))
+        replayed.unwrap_or_else(|| blocking(|| store.scan(table, from, to, limit)))
     }
 
     /// Reads from memory. Returns `None` if the caller has to read from the disk.

@@ -3,7 +3,7 @@
 
 use std::collections::VecDeque;
 use std::sync::{Arc, Mutex};
-use std::thread::{self, Thread};
+use std::task::Waker;
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
@@ -58,8 +58,8 @@ impl<F: Folder> Pool<F> {
         Self { store, queues: Arc::default(), runtime }
     }
 
-    /// Queues jobs, and starts a thread if one is needed. It unparks the caller when it runs out of jobs.
-    pub(super) fn submit(&self, jobs: impl Iterator<Item = Job>) {
+    /// Queues jobs, and starts a thread if one is needed. It wakes the caller when it runs out of jobs.
+    pub(super) fn submit(&self, jobs: impl Iterator<Item = Job>, caller: &Waker) {
         let (now, mut queues) = (Instant::now(), locked(&self.queues));
         queues.jobs.extend(jobs.map(|job| (now, job)));
         let workers = queues.workers;
@@ -68,7 +68,7 @@ impl<F: Folder> Pool<F> {
             *since = now;
             queues.workers += 1;
             drop(queues);
-            let (store, queues, caller) = (Arc::clone(&self.store), Arc::clone(&self.queues), thread::current());
+            let (store, queues, caller) = (Arc::clone(&self.store), Arc::clone(&self.queues), caller.clone());
             self.runtime.spawn_blocking(move || work(&store, &queues, &caller));
         }
     }
@@ -84,7 +84,7 @@ impl<F: Folder> Pool<F> {
     }
 }
 
-fn work<F: Folder>(store: &Journaled<F>, queues: &Mutex<Queues>, caller: &Thread) {
+fn work<F: Folder>(store: &Journaled<F>, queues: &Mutex<Queues>, caller: &Waker) {
     let mut next = locked(queues).next();
     while let Some(job) = next {
         let entries = load(store, &job);
@@ -93,7 +93,7 @@ fn work<F: Folder>(store: &Journaled<F>, queues: &Mutex<Queues>, caller: &Thread
         queues.done.push((job, entries));
         next = queues.next();
     }
-    caller.unpark();
+    caller.wake_by_ref();
 }
 
 /// Makes the reads of a job. Beyond the size of a generation, they only warm the page cache and find bad sectors.

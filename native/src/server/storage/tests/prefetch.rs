@@ -40,7 +40,7 @@ fn load<T>(store: &Store, reads: impl Fn() -> T) {
     let attempt = || {
         store.collect_loads();
         let is_loaded = store.is_loaded(&mut || drop(reads()));
-        store.start_loads();
+        store.start_loads(Waker::noop());
         is_loaded.then_some(())
     };
     quorate_local::poll(Duration::from_secs(60), Duration::from_millis(1), attempt).expect("the rows load");

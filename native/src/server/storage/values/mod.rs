@@ -29,6 +29,7 @@ use super::journal::Medium as _;
 use super::locked;
 use super::rows::Rows;
 use super::table::{Table, Write};
+use crate::server::process::blocking::blocking;
 pub(super) use folder::{Directory, Folder};
 pub(super) use pointer::Pointer;
 
@@ -140,11 +141,13 @@ impl<F: Folder> Values<F> {
         if large.peek().is_none() {
             return Ok(Unreferenced(None));
         }
-        let unreferenced = self.unreferenced.read().unwrap_or_else(PoisonError::into_inner);
-        for row in large {
-            *row = self.put(row)?.to_row();
-        }
-        Ok(Unreferenced(Some(unreferenced)))
+        blocking(|| {
+            let unreferenced = self.unreferenced.read().unwrap_or_else(PoisonError::into_inner);
+            for row in large {
+                *row = self.put(row)?.to_row();
+            }
+            Ok(Unreferenced(Some(unreferenced)))
+        })
     }
 
     /// Writes the medium rows durably, and returns all rows with pointers in their place. Returns `None` if there are no
