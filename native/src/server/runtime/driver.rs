@@ -4,7 +4,7 @@
 use std::io;
 use std::task::{Context, Poll, Waker};
 use std::thread;
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use quorate_core::storage::Seq;
 use quorate_core::time::Time;
@@ -112,13 +112,11 @@ impl<M: Machine> Driver<M> {
         self.wake.map(|at| self.clock.instant(at))
     }
 
-    /// Runs a turn, and returns its duration.
-    pub(super) fn turn(&mut self, place: Place) -> Duration {
+    pub(super) fn turn(&mut self, place: Place) {
         let begun = self.now();
         self.pulse.begin(begun);
         self.run_steps(place);
         self.pulse.end();
-        self.last.since(begun)
     }
 
     fn now(&mut self) -> Time {

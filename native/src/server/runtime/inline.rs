@@ -16,14 +16,31 @@ use tokio::time::{Instant, Sleep, sleep};
 use super::driver::{Driver, Place};
 use super::machine::Machine;
 use super::wake::requeue;
+use crate::server::process::blocking::blocking;
+use crate::server::process::yielding::yield_if_quick;
 
 /// The most steps of a short turn.
 const STEPS_MAX: usize = 64;
-/// After a turn this long, the next one does not count as short. A small message can cause much work.
-const DURATION_MAX: Duration = Duration::from_millis(5);
+/// A small input can cause much work. After this time, a turn no longer keeps its connection thread.
+const DURATION_MAX: Duration = Duration::from_millis(10);
 
-/// A driver on its way to its own thread, and its way back with the duration of its last turn.
-type Handoff<M> = (Box<Driver<M>>, oneshot::Sender<(Box<Driver<M>>, Duration)>);
+/// A driver on its way to its own thread, and its way back.
+type Handoff<M> = (Box<Driver<M>>, oneshot::Sender<Box<Driver<M>>>);
+
+/// The start of a turn, taken at its first step.
+#[derive(Clone, Copy)]
+pub(super) struct TurnStart(std::time::Instant);
+
+impl TurnStart {
+    pub(super) fn now() -> Self {
+        Self(std::time::Instant::now())
+    }
+
+    /// Runs one step of the turn. Late in the turn, another thread serves the connections meanwhile.
+    pub(super) fn step<T>(self, step: impl FnOnce() -> T) -> T {
+        if self.0.elapsed() < DURATION_MAX { step() } else { blocking(step) }
+    }
+}
 
 /// Starts the task and the thread, which end when the input channel closes. `steps` estimates the work for an input.
 pub(super) fn spawn<M: Machine>(
@@ -39,17 +56,17 @@ pub(super) fn spawn<M: Machine>(
 
 async fn run<M: Machine>(mut driver: Box<Driver<M>>, steps: fn(&M::Input) -> usize, handoffs: Sender<Handoff<M>>) {
     driver.waker = poll_fn(|context| Poll::Ready(context.waker().clone())).await;
-    let (mut timer, mut took) = (pin!(sleep(Duration::ZERO)), Duration::MAX);
+    let mut timer = pin!(sleep(Duration::ZERO));
     loop {
         let work = driver.waiting.iter().map(steps).fold(0, usize::saturating_add);
-        if work <= STEPS_MAX && took < DURATION_MAX && !driver.has_background_work() {
-            took = driver.turn(Place::ConnectionThread);
+        if work <= STEPS_MAX && !driver.has_background_work() {
+            driver.turn(Place::ConnectionThread);
         } else {
             let (back, returned) = oneshot::channel();
             let _ = handoffs.send((driver, back));
             // Fails only if the thread has panicked.
             let Ok(returned) = returned.await else { return };
-            (driver, took) = returned;
+            driver = returned;
         }
         if !wait(&mut driver, timer.as_mut()).await {
             return;
@@ -80,18 +97,22 @@ async fn wait<M: Machine>(driver: &mut Driver<M>, mut timer: Pin<&mut Sleep>) ->
 /// Runs turns until the state machine is idle, each time that it is handed over.
 fn run_long_turns<M: Machine>(handoffs: &Receiver<Handoff<M>>) {
     for (mut driver, back) in handoffs {
-        let mut took = driver.turn(Place::OwnThread);
-        while driver.poll_work(&mut Context::from_waker(Waker::noop())) == Poll::Ready(true)
-            || driver.has_background_work()
-        {
-            took = driver.turn(Place::OwnThread);
+        loop {
+            driver.turn(Place::OwnThread);
+            yield_if_quick();
+            let has_work = driver.poll_work(&mut Context::from_waker(Waker::noop())) == Poll::Ready(true);
+            if !has_work && !driver.has_background_work() {
+                break;
+            }
         }
-        let _ = back.send((driver, took));
+        let _ = back.send(driver);
     }
 }
 
 #[cfg(test)]
 mod tests {
+    use std::sync::mpsc::RecvTimeoutError;
+
     use quorate_core::storage::Seq;
     use quorate_core::time::Time;
     use tokio::runtime::{Builder, Runtime};
@@ -100,7 +121,6 @@ mod tests {
     use super::super::clock::Clock;
     use super::super::machine::Due;
     use super::*;
-    use crate::server::process::blocking::blocking;
     use crate::server::storage::Store;
 
     const TIMEOUT: Duration = Duration::from_secs(20);
@@ -109,8 +129,10 @@ mod tests {
         /// An input with this many steps.
         Work(usize),
         SetTimer(Duration),
-        /// Blocks until the sender is dropped.
+        /// Waits for a disk, until the sender is dropped.
         Block(Receiver<()>),
+        /// Takes short steps until the sender is dropped.
+        Compute(Receiver<()>),
     }
 
     /// Reports the steps of each input, or `None` for its timer, and whether it ran on its own thread.
@@ -138,6 +160,12 @@ mod tests {
                 Input::Work(_) => {}
                 Input::SetTimer(delay) => self.timer = Some(now + delay),
                 Input::Block(release) => _ = blocking(|| release.recv()),
+                Input::Compute(release) => {
+                    let start = TurnStart::now();
+                    while start.step(|| release.recv_timeout(Duration::from_millis(1)))
+                        == Err(RecvTimeoutError::Timeout)
+                    {}
+                }
             }
             Due::default()
         }
@@ -217,22 +245,24 @@ mod tests {
     }
 
     #[test]
-    fn a_blocked_turn_delays_no_connection() {
-        let running = Running::start();
-        let block_inline = || {
-            let (release, released) = channel();
-            (!running.run(Input::Block(released))).then_some(release)
-        };
-        let _release = quorate_local::poll(TIMEOUT, Duration::from_millis(1), block_inline).expect("a short turn");
-        let (done, is_done) = channel();
-        running.runtime.spawn(async move { done.send(()) });
-        is_done.recv_timeout(TIMEOUT).expect("the task runs");
+    fn a_turn_that_blocks_or_takes_long_delays_no_connection() {
+        for input in [Input::Block, Input::Compute] {
+            let running = Running::start();
+            let start_inline = || {
+                let (release, released) = channel();
+                (!running.run(input(released))).then_some(release)
+            };
+            let _release = quorate_local::poll(TIMEOUT, Duration::from_millis(1), start_inline).expect("a short turn");
+            let (done, is_done) = channel();
+            running.runtime.spawn(async move { done.send(()) });
+            is_done.recv_timeout(TIMEOUT).expect("the task runs");
+        }
     }
 
     #[test]
     fn the_state_machine_is_dropped_once_its_inputs_are_closed() {
         let Running { runtime: _runtime, inputs, events } = Running::start();
         drop(inputs);
-        assert_eq!(events.recv_timeout(TIMEOUT), Err(std::sync::mpsc::RecvTimeoutError::Disconnected));
+        assert_eq!(events.recv_timeout(TIMEOUT), Err(RecvTimeoutError::Disconnected));
     }
 }

@@ -192,7 +192,7 @@ impl Runtime {
         let mut pulses = Vec::new();
         for (index, (shard, inputs)) in loaded.shards.into_iter().zip(shard_inputs).enumerate() {
             let machine =
-                ShardMachine::new(shard, clock, Outbox::new(peers.clone()), control.clone(), event_sink.clone());
+                ShardMachine::new(shard, clock, Outbox::relayed(peers.clone()), control.clone(), event_sink.clone());
             pulses.extend(spawn(format!("shard-{index}"), clock, store.clone(), machine, inputs)?);
         }
         let (outbox, evaluators) = (Outbox::relayed(peers.clone()), Arc::new(Evaluators::new(strong.downgrade())));

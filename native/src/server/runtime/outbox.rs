@@ -37,7 +37,7 @@ impl Outbox {
         Self { peers, relay: None, waiting: Vec::new(), bytes: 0 }
     }
 
-    /// Creates an outbox for a busy state machine that stays on its own thread. It sends through a [`Relay`]. Must be called inside a tokio
+    /// Creates an outbox for a busy state machine, which sends through a [`Relay`]. Must be called inside a tokio
     /// runtime.
     pub(super) fn relayed(peers: Peers<Inbox>) -> Self {
         Self { relay: Some(Relay::start()), ..Self::new(peers) }

@@ -11,19 +11,20 @@ use quorate_core::id::Token;
 use quorate_core::shard::{Input, Operation, Output, Request, Shard};
 use quorate_core::storage::Seq;
 use quorate_core::time::Time;
-use tokio::sync::mpsc::{self, error::TrySendError};
+use tokio::sync::mpsc;
 
 use super::callers::{Callers, respond};
 use super::clock::Clock;
 use super::event_sink::EventSink;
 use super::fatal::die;
+use super::inline::TurnStart;
 use super::input::{ControlInput, PageSender, Regions, ShardInput};
 use super::machine::{Due, Machine};
 use super::outbox::Outbox;
 use super::peer_spans::PeerSpans;
+use super::wake::send_or_block;
 use crate::server::observability::spans::Recording;
 use crate::server::observability::trace;
-use crate::server::process::blocking::blocking;
 use crate::server::storage::{Store, Writer};
 
 /// The interval at which the shard is given the wall-clock time.
@@ -46,6 +47,7 @@ pub(super) struct ShardMachine {
     log: trace::Data,
     witness: EventSink,
     spans: PeerSpans,
+    turn: Option<TurnStart>,
 }
 
 impl ShardMachine {
@@ -59,9 +61,9 @@ impl ShardMachine {
         if shard.storage_mut().enable_prefetch() {
             shard.enable_prefetch();
         }
-        let (callers, listed, log, spans) = Default::default();
+        let (callers, listed, log, spans, turn) = Default::default();
         let (next_list, wall_due) = (0, Time::ZERO);
-        Self { shard, clock, outbox, control, callers, listed, next_list, wall_due, log, witness, spans }
+        Self { shard, clock, outbox, control, callers, listed, next_list, wall_due, log, witness, spans, turn }
     }
 
     fn step(&mut self, now: Time, input: Input) -> Due {
@@ -84,6 +86,11 @@ impl ShardMachine {
     }
 
     fn step_with(&mut self, now: Time, step: impl FnOnce(&mut Shard<Store>) -> Outputs<'_, Output>) -> Due {
+        let turn = *self.turn.get_or_insert_with(TurnStart::now);
+        turn.step(|| self.execute(now, step))
+    }
+
+    fn execute(&mut self, now: Time, step: impl FnOnce(&mut Shard<Store>) -> Outputs<'_, Output>) -> Due {
         let mut due = Due::default();
         for output in step(&mut self.shard) {
             match output {
@@ -98,9 +105,7 @@ impl ShardMachine {
                 Output::Wake { at } => due.wake = Some(at),
                 Output::Control(event) => {
                     // Cannot deadlock: the control plane never blocks on a shard.
-                    if let Err(TrySendError::Full(input)) = self.control.try_send(ControlInput::Shard(event)) {
-                        blocking(|| drop(self.control.blocking_send(input)));
-                    }
+                    send_or_block(&self.control, ControlInput::Shard(event));
                 }
                 Output::Failed(error) => die(&error),
                 Output::Event(event) => {
@@ -220,6 +225,7 @@ impl Machine for ShardMachine {
     }
 
     fn flush_outputs(&mut self) {
+        self.turn = None;
         self.outbox.hand_over_with(self.callers.take_replies());
     }
 }

@@ -4,11 +4,14 @@
 
 use std::future::poll_fn;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::task::{Poll, Wake, Waker};
 use std::thread::{self, Thread};
 
 use tokio::runtime::Handle;
-use tokio::sync::mpsc;
+use tokio::sync::mpsc::{self, error::TrySendError};
+
+use crate::server::process::blocking::blocking;
 
 /// The capacity of a [`Relay`]'s queue. When it is full, the state machine blocks.
 const JOBS_MAX: usize = 64;
@@ -48,25 +51,40 @@ pub(super) async fn requeue() {
 
 /// A task that runs a state machine's jobs in order on a connection thread, where they can wake other tasks without a
 /// system call.
-pub(super) struct Relay(mpsc::Sender<Box<dyn FnOnce() + Send>>);
+pub(super) struct Relay {
+    jobs: mpsc::Sender<Box<dyn FnOnce() + Send>>,
+    unfinished: Arc<AtomicUsize>,
+}
 
 impl Relay {
     /// Starts the task, which ends when the relay is dropped. Must be called inside a tokio runtime.
     pub(super) fn start() -> Self {
-        let (sender, mut jobs) = mpsc::channel(JOBS_MAX);
-        let relay = Self(sender);
+        let ((jobs, mut queued), unfinished) = (mpsc::channel(JOBS_MAX), Arc::<AtomicUsize>::default());
+        let relay = Self { jobs, unfinished: unfinished.clone() };
         tokio::spawn(async move {
-            while let Some(job) = jobs.recv().await {
+            while let Some(job) = queued.recv().await {
                 job();
+                unfinished.fetch_sub(1, Ordering::Release);
             }
         });
         relay
     }
 
-    /// Queues a job, which must not block. Must be called outside the runtime.
+    /// Queues a job, which must not block. A task runs it directly, unless it would overtake another.
     pub(super) fn run(&self, job: impl FnOnce() + Send + 'static) {
+        if tokio::task::try_id().is_some() && self.unfinished.load(Ordering::Acquire) == 0 {
+            return job();
+        }
+        self.unfinished.fetch_add(1, Ordering::Relaxed);
         // Without the runtime no connection is left to wait for the job.
-        let _ = self.0.blocking_send(Box::new(job));
+        send_or_block(&self.jobs, Box::new(job));
+    }
+}
+
+/// Queues a message, from a thread or a task, and blocks while the queue is full. Does nothing if it is closed.
+pub(super) fn send_or_block<T>(queue: &mpsc::Sender<T>, message: T) {
+    if let Err(TrySendError::Full(message)) = queue.try_send(message) {
+        blocking(|| drop(queue.blocking_send(message)));
     }
 }
 
@@ -108,15 +126,20 @@ mod tests {
     }
 
     #[test]
-    fn jobs_keep_their_order_beyond_the_length_of_the_queue() {
-        let runtime = runtime(4);
-        let relay = runtime.block_on(async { Relay::start() });
-        let (done, order) = std::sync::mpsc::channel();
-        for number in 0..10 * JOBS_MAX {
-            let done = done.clone();
-            relay.run(move || done.send(number).expect("the test waits"));
+    fn jobs_keep_their_order_beyond_the_length_of_the_queue_and_from_a_thread_to_a_task() {
+        for workers in [1, 4] {
+            let runtime = runtime(workers);
+            let relay = runtime.block_on(async { Relay::start() });
+            let (done, order) = std::sync::mpsc::channel();
+            let run = move |numbers: std::ops::Range<usize>| {
+                for number in numbers {
+                    let done = done.clone();
+                    relay.run(move || done.send(number).expect("the test waits"));
+                }
+            };
+            run(0..10 * JOBS_MAX);
+            runtime.spawn(async move { run(10 * JOBS_MAX..20 * JOBS_MAX) });
+            assert!(order.iter().eq(0..20 * JOBS_MAX));
         }
-        drop(done);
-        assert!(order.iter().eq(0..10 * JOBS_MAX));
     }
 }

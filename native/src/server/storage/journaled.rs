@@ -295,7 +295,7 @@ impl<F: Folder> Journaled<F> {
         drop((unflushed, unreferenced));
         match pending {
             ..=RECORD_BYTES_MAX => Ok(()),
-            _ if defers && pending <= 2 * BACKLOG_BYTES_MAX => blocking(|| self.try_flush()).map(drop),
+            _ if defers && pending <= 2 * BACKLOG_BYTES_MAX => self.try_flush().map(drop),
             // A last resort for the other rows, which cannot be rejected and have flow control of their own.
             _ => blocking(|| self.flush()),
         }
@@ -361,7 +361,7 @@ impl<F: Folder> Journaled<F> {
         }
         self.take_pending(&mut unflushed, &mut writer);
         drop(unflushed);
-        self.append(&mut writer).inspect_err(|error| self.fail(error)).map(|()| true)
+        blocking(|| self.append(&mut writer)).inspect_err(|error| self.fail(error)).map(|()| true)
     }
 
     /// Blocks until everything written before the call is durable, so that it survives a power failure. The fsync does

@@ -14,6 +14,7 @@ use super::bits::wide;
 use super::engine::is_media_error;
 use super::locked;
 use crate::server::observability::metrics::StoreMeters;
+use crate::server::process::blocking::blocking;
 
 /// The free space that merges, compactions and sweeps must leave unused.
 const MARGIN_BYTES: u64 = 32 * 1_024 * 1_024;
@@ -104,14 +105,11 @@ pub(super) fn free_bytes_of(directory: &Path) -> FreeBytes {
 fn cached(query: impl Fn() -> Result<u64, StorageError> + Send + Sync + 'static) -> FreeBytes {
     let seen = Mutex::new(None);
     Box::new(move || {
-        let mut seen = locked(&seen);
-        match *seen {
+        let last = *locked(&seen);
+        match last {
             Some((at, bytes)) if bytes >= AMPLE_BYTES && Instant::elapsed(&at) < AMPLE_FOR => Ok(bytes),
-            _ => {
-                let bytes = query()?;
-                *seen = Some((Instant::now(), bytes));
-                Ok(bytes)
-            }
+            // A network file system may take long to respond.
+            _ => blocking(&query).inspect(|bytes| *locked(&seen) = Some((Instant::now(), *bytes))),
         }
     })
 }
