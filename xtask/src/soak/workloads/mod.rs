@@ -92,7 +92,7 @@ pub(super) fn feeds() -> [Vec<Client>; 2] {
         workload,
     };
     let mut regions = [Vec::new(), Vec::new()];
-    for (origin, prefix) in ["feed/home/", "feed/remote/"].into_iter().enumerate() {
+    for (origin, prefix) in ["feed-home-", "feed-remote-"].into_iter().enumerate() {
         let mut producer = Producer::new(prefix);
         regions.iter_mut().for_each(|clients| clients.push(client("feed consumer", 1, Box::new(producer.consumer()))));
         regions[origin].push(client("feed producer", 5, Box::new(producer)));
