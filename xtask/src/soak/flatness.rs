@@ -17,6 +17,7 @@ const PERCENTILES: [(usize, f64); 2] = [(10, 1.0), (50, 3.0)];
 pub(super) const MEMORY: Tolerance = Tolerance { relative: 0.05, absolute: 2.0 };
 pub(super) const DISK: Tolerance = Tolerance { relative: 0.1, absolute: 2.0 };
 pub(super) const DESCRIPTORS: Tolerance = Tolerance { relative: 0.05, absolute: 4.0 };
+pub(super) const CPU: Tolerance = Tolerance { relative: 0.5, absolute: 2.0 };
 pub(super) const LATENCY: Tolerance = Tolerance { relative: 0.5, absolute: 2.0 };
 
 /// The allowed growth: a fraction of the earlier value, plus a constant.

@@ -1,5 +1,5 @@
 //! `cargo xtask soak`: hours of mixed load on two regions of three real nodes, with restarts. It fails unless nothing is
-//! lost, and memory, disk use, file descriptors and p99 latency stay flat.
+//! lost, and memory, disk use, file descriptors, CPU use and p99 latency stay flat.
 //!
 //! `workloads` check for losses, `window` measures the nodes, and `flatness` judges the measurements.
 
@@ -131,8 +131,8 @@ impl Run<'_> {
                 remark = format!("  {name} {}", if signal == Signal::KILL { "killed" } else { "restarted" });
             }
             self.wait_until(self.began + each * number)?;
-            let window =
-                Window::measure(&self.regions.all, &self.cluster, each * number, self.clients.take_requests())?;
+            let requests = self.clients.take_requests();
+            let window = Window::measure(&self.regions.all, &self.cluster, windows.last(), each * number, requests)?;
             println!("{window}{remark}");
             windows.push(window);
         }

@@ -6,7 +6,7 @@ use std::time::Duration;
 use anyhow::Result;
 
 use super::connection::Request;
-use super::flatness::{DESCRIPTORS, DISK, LATENCY, MEMORY, Series};
+use super::flatness::{CPU, DESCRIPTORS, DISK, LATENCY, MEMORY, Series};
 use super::regions::NODES;
 use crate::support::cluster::{self, Cluster, Plan};
 use crate::support::{directory, usage};
@@ -16,8 +16,8 @@ const MIB: f64 = 1_048_576.0;
 pub(super) fn header() -> String {
     let (wide, narrow) = (7 * usize::from(NODES), 5 * usize::from(NODES) + 1);
     format!(
-        "   time  requests  failed   p99 ms{:>wide$}{:>wide$}{:>narrow$}   load",
-        "memory MiB", "disk MiB", "descriptors"
+        "   time  requests  failed   p99 ms{:>wide$}{:>wide$}{:>narrow$}{:>narrow$}   load",
+        "memory MiB", "disk MiB", "descriptors", "CPU %"
     )
 }
 
@@ -35,16 +35,33 @@ struct Resources {
     memory_mib: f64,
     disk_mib: f64,
     descriptors: f64,
+    /// The ID of the process, and its CPU time since its start.
+    process: (u32, Duration),
+    cpu_percent: f64,
 }
 
 impl Window {
-    pub(super) fn measure(plan: &Plan, cluster: &Cluster, end: Duration, mut requests: Vec<Request>) -> Result<Self> {
-        let resources = |name: String| {
+    /// Measures the window that follows `last`.
+    pub(super) fn measure(
+        plan: &Plan,
+        cluster: &Cluster,
+        last: Option<&Self>,
+        end: Duration,
+        mut requests: Vec<Request>,
+    ) -> Result<Self> {
+        let length = end.saturating_sub(last.map_or(Duration::ZERO, |last| last.end));
+        let resources = |node: usize| {
+            let name = cluster::name(node);
             let id = cluster.process_id(&name)?;
+            let cpu_time = usage::cpu_time(&[id])?;
+            let before = last.map(|last| last.nodes[node].process).filter(|(last_id, _)| *last_id == id);
+            let used = cpu_time.saturating_sub(before.unwrap_or_default().1);
             Ok(Resources {
                 memory_mib: usage::resident_bytes(&[id])? as f64 / MIB,
                 disk_mib: directory::bytes(&plan.data.join(name))? as f64 / MIB,
                 descriptors: usage::descriptors(id)? as f64,
+                process: (id, cpu_time),
+                cpu_percent: 100.0 * used.div_duration_f64(length),
             })
         };
         requests.sort_unstable_by_key(|request| request.latency);
@@ -53,7 +70,7 @@ impl Window {
             requests: requests.len(),
             failed: requests.iter().filter(|request| request.failed).count(),
             p99_ms: requests.get(requests.len() * 99 / 100).map_or(f64::INFINITY, |at| at.latency.as_secs_f64() * 1e3),
-            nodes: (0..plan.size.into()).map(cluster::name).map(resources).collect::<Result<_>>()?,
+            nodes: (0..plan.size.into()).map(resources).collect::<Result<_>>()?,
             load: usage::load_average()?,
         })
     }
@@ -68,6 +85,8 @@ impl fmt::Display for Window {
         self.nodes.iter().try_for_each(|node| write!(out, "{:>7.1}", node.disk_mib))?;
         write!(out, " ")?;
         self.nodes.iter().try_for_each(|node| write!(out, "{:>5}", node.descriptors))?;
+        write!(out, " ")?;
+        self.nodes.iter().try_for_each(|node| write!(out, "{:>5.0}", node.cpu_percent))?;
         write!(out, "{:>7}", self.load)
     }
 }
@@ -86,6 +105,7 @@ pub(super) fn series(windows: &[Window]) -> Vec<Series> {
             series(format!("memory of {name}, MiB"), MEMORY, &|window| window.nodes[node].memory_mib),
             series(format!("disk use of {name}, MiB"), DISK, &|window| window.nodes[node].disk_mib),
             series(format!("file descriptors of {name}"), DESCRIPTORS, &|window| window.nodes[node].descriptors),
+            series(format!("CPU use of {name}, %"), CPU, &|window| window.nodes[node].cpu_percent),
         ]);
     }
     all
