@@ -65,6 +65,11 @@ impl Clients {
         Self { shared, tasks }
     }
 
+    /// Returns the origin of the history's times.
+    pub(crate) fn began(&self) -> Instant {
+        self.shared.began
+    }
+
     /// Returns the shared counter of successful operations.
     pub(crate) fn acknowledged(&self) -> Arc<AtomicU64> {
         self.shared.acknowledged.clone()

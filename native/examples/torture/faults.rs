@@ -5,6 +5,7 @@
 
 use std::collections::BTreeMap;
 use std::fmt;
+use std::ops::Range;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
@@ -83,6 +84,8 @@ pub(crate) struct Tally {
     pub(crate) recoveries: BTreeMap<Kind, Vec<Duration>>,
     /// Node behaviour that no fault excuses.
     pub(crate) anomalies: Vec<String>,
+    /// The restarts of a rolling upgrade: each node, from the signal that stopped it until it was ready.
+    pub(crate) restarts: Vec<(String, Range<Instant>)>,
 }
 
 impl Tally {

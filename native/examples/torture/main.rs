@@ -165,12 +165,13 @@ impl Phase<'_> {
             format!("{faults} faults, {} operations acknowledged", clients.acknowledged().load(Ordering::Relaxed))
         };
         let mut nodes = self.watch(self.inject_faults(nemesis, nodes), progress).await?;
+        let began = clients.began();
         let (operations, counted, changed) = tokio::join!(clients.stop(), counters.stop(), changers.stop());
         network.heal();
         let mut tally = std::mem::take(&mut *tally.lock().unwrap_or_else(PoisonError::into_inner));
         self.log("all faults are healed");
         if self.arguments.older.is_some() {
-            tally.anomalies.extend(upgrade::failed_again(&operations));
+            tally.anomalies.extend(upgrade::failed_again(&operations, began.into(), &tally.restarts));
         }
         let settled =
             self.watch(nodes.wait_settled(SETTLED_WITHIN), || "waiting for the cluster to settle".into()).await;

@@ -1,8 +1,9 @@
 //! A rolling upgrade under load. The nodes are restarted one by one with the newer binary, then the older, then the
 //! newer again; finally the cluster version is raised. No other faults are injected, so a client's request may fail
-//! once, but its next one on another node must succeed.
+//! once, but its next one on a node that is ready must succeed.
 
 use std::collections::BTreeMap;
+use std::ops::Range;
 use std::path::Path;
 use std::time::Duration;
 
@@ -42,6 +43,7 @@ impl Nemesis {
         finish(nodes).await?;
         if older_version.is_none() || cluster_version(nodes).await? != older_version {
             // A downgrade is no longer possible: the older binary must refuse to start.
+            let stopped = Instant::now();
             nodes.stop(0)?;
             nodes.binary = older.to_owned();
             nodes.start(0).map_err(|error| error.to_string())?;
@@ -49,6 +51,7 @@ impl Nemesis {
             nodes.binary = newer.to_owned();
             nodes.start(0).map_err(|error| error.to_string())?;
             nodes.wait_ready(&[0], READY_WITHIN).await?;
+            self.note_restart(&nodes.all[0].name, stopped);
         }
         // Clients continue under the new cluster version, which may be the first with strong keys.
         for node in 0..nodes.all.len() {
@@ -58,6 +61,7 @@ impl Nemesis {
     }
 
     async fn restart_with(&self, kind: Kind, executable: &Path, node: usize, nodes: &mut Nodes) -> Result<(), String> {
+        let stopped = Instant::now();
         nodes.stop(node)?;
         nodes.binary = executable.to_owned();
         let began = Instant::now();
@@ -67,8 +71,13 @@ impl Nemesis {
             *tally.counts.entry(kind).or_default() += 1;
             tally.recoveries.entry(kind).or_default().push(began.elapsed());
         });
+        self.note_restart(&nodes.all[node].name, stopped);
         sleep(PAUSE).await;
         Ok(())
+    }
+
+    fn note_restart(&self, node: &str, stopped: Instant) {
+        self.note(|tally| tally.restarts.push((node.to_owned(), stopped..Instant::now())));
     }
 }
 
@@ -97,14 +106,25 @@ async fn finish(nodes: &Nodes) -> Result<(), String> {
     }
 }
 
-/// Returns a message for each client that failed twice or more in a row, listing those failures.
-pub(crate) fn failed_again(operations: &[Operation]) -> Vec<String> {
+/// Returns a message for each client that failed twice or more in a row, listing those failures. A retry that the
+/// restarting node itself rejects does not count: the manual says to retry on a node that is ready.
+pub(crate) fn failed_again(
+    operations: &[Operation],
+    began: Instant,
+    restarts: &[(String, Range<Instant>)],
+) -> Vec<String> {
+    let is_restarting = |operation: &Operation| {
+        let [invoked, returned] =
+            [operation.invoked_us, operation.returned_us].map(|us| began + Duration::from_micros(us));
+        restarts.iter().any(|(node, down)| *node == operation.node && down.start <= returned && invoked < down.end)
+    };
     let mut failures: BTreeMap<u64, Vec<&Operation>> = BTreeMap::new();
     let mut worst = BTreeMap::new();
     for operation in operations {
         let row = failures.entry(operation.client).or_default();
         match &operation.outcome {
             Outcome::Acknowledged { .. } | Outcome::Shown { .. } => row.clear(),
+            Outcome::Failed(_) if !row.is_empty() && is_restarting(operation) => {}
             Outcome::Failed(_) | Outcome::Unknown(_) => row.push(operation),
         }
         if row.len() > 1 {
@@ -116,4 +136,36 @@ pub(crate) fn failed_again(operations: &[Operation]) -> Vec<String> {
         .into_iter()
         .map(|(client, tries)| format!("client {client} failed again: {}", tries.join(", then ")))
         .collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::history::Action;
+
+    #[test]
+    fn a_second_failure_is_excused_only_at_the_node_that_is_restarting() {
+        let began = Instant::now();
+        let restarts = [("a".to_owned(), began + Duration::from_secs(1)..began + Duration::from_secs(3))];
+        let failure = |(node, second): (&str, u64)| Operation {
+            client: 0,
+            node: node.into(),
+            key: "key".into(),
+            invoked_us: second * 1_000_000,
+            returned_us: second * 1_000_000 + 1,
+            action: Action::Get { strict: false },
+            outcome: Outcome::Failed("503".into()),
+        };
+        let table: [(&[(&str, u64)], bool); 5] = [
+            (&[("b", 1), ("a", 2)], false),
+            (&[("b", 1), ("a", 4)], true),
+            (&[("b", 1), ("c", 2)], true),
+            (&[("a", 1), ("b", 2)], true),
+            (&[("b", 1), ("a", 2), ("c", 2)], true),
+        ];
+        for (failures, is_violation) in table {
+            let operations: Vec<_> = failures.iter().copied().map(failure).collect();
+            assert_eq!(!failed_again(&operations, began, &restarts).is_empty(), is_violation, "{failures:?}");
+        }
+    }
 }
