@@ -10,6 +10,7 @@ mod clock;
 mod cluster_ids;
 mod control;
 mod driver;
+mod early;
 mod evaluators;
 mod event_sink;
 mod fatal;

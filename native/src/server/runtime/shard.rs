@@ -13,8 +13,10 @@ use quorate_core::storage::Seq;
 use quorate_core::time::Time;
 use tokio::sync::mpsc;
 
+use super::arrival::Arrival;
 use super::callers::{Callers, respond};
 use super::clock::Clock;
+use super::early::Early;
 use super::event_sink::EventSink;
 use super::fatal::die;
 use super::inline::TurnStart;
@@ -48,6 +50,7 @@ pub(super) struct ShardMachine {
     witness: EventSink,
     spans: PeerSpans,
     turn: Option<TurnStart>,
+    early: Early<Arrival>,
 }
 
 impl ShardMachine {
@@ -61,13 +64,23 @@ impl ShardMachine {
         if shard.storage_mut().enable_prefetch() {
             shard.enable_prefetch();
         }
-        let (callers, listed, log, spans, turn) = Default::default();
+        let (callers, listed, log, spans, turn, early) = Default::default();
         let (next_list, wall_due) = (0, Time::ZERO);
-        Self { shard, clock, outbox, control, callers, listed, next_list, wall_due, log, witness, spans, turn }
+        Self { shard, clock, outbox, control, callers, listed, next_list, wall_due, log, witness, spans, turn, early }
     }
 
     fn step(&mut self, now: Time, input: Input) -> Due {
         self.step_with(now, |shard| shard.step(now, input))
+    }
+
+    fn receive(&mut self, now: Time, arrival: &Arrival) -> Due {
+        let mut due = Due::default();
+        for envelope in arrival.envelopes() {
+            trace::log_peer_request(&arrival.from, &envelope);
+            self.spans.on_receive(&arrival.from, &envelope);
+            due.add(self.step(now, Input::Message { from: arrival.from.clone(), envelope }));
+        }
+        due
     }
 
     fn request(&mut self, now: Time, token: Token, request: Request, regions: Regions) -> Due {
@@ -145,13 +158,7 @@ impl Machine for ShardMachine {
     fn on_input(&mut self, now: Time, input: ShardInput) -> Due {
         match input {
             ShardInput::Messages(arrival) => {
-                let mut due = Due::default();
-                for envelope in arrival.envelopes() {
-                    trace::log_peer_request(&arrival.from, &envelope);
-                    self.spans.on_receive(&arrival.from, &envelope);
-                    due.add(self.step(now, Input::Message { from: arrival.from.clone(), envelope }));
-                }
-                due
+                self.early.hold(now, arrival).map(|arrival| self.receive(now, &arrival)).unwrap_or_default()
             }
             ShardInput::Request { mut request, regions, caller, recording } => {
                 self.spans.add_eventual(&mut request, recording.as_ref());
@@ -208,8 +215,11 @@ impl Machine for ShardMachine {
             self.wall_due = now + WALL_INTERVAL;
             due = self.step(now, Input::Wall(self.clock.wall()));
         }
+        for arrival in self.early.release(now, self.shard.routing().is_some()) {
+            due.add(self.receive(now, &arrival));
+        }
         due.add(self.step(now, Input::Timer));
-        due
+        Due { wake: due.wake.into_iter().chain(self.early.deadline).min(), ..due }
     }
 
     fn on_durable(&mut self, now: Time, upto: Seq) -> Due {
