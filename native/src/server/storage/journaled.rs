@@ -110,6 +110,13 @@ impl Unflushed {
     }
 }
 
+/// What follows a rotation of the journal.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Rotation {
+    Continue,
+    Close,
+}
+
 /// The journal, and the merge that must finish before the next rotation.
 struct JournalWriter<M> {
     journal: Journal<M>,
@@ -382,8 +389,8 @@ impl<F: Folder> Journaled<F> {
     fn write_journal(&self) -> Result<Unsynced<F::File>, StorageError> {
         let writer = &mut *locked(&self.journal);
         // The failure is recorded while the journal is locked, so that no record is written after an incomplete one.
-        let rotate = writer.journal.is_full() && self.can_merge();
-        self.write_pending(writer, rotate).inspect_err(|error| self.fail(error))
+        let rotation = (writer.journal.is_full() && self.can_merge()).then_some(Rotation::Continue);
+        self.write_pending(writer, rotation).inspect_err(|error| self.fail(error))
     }
 
     fn can_merge(&self) -> bool {
@@ -395,7 +402,7 @@ impl<F: Folder> Journaled<F> {
     /// # Errors
     /// `Full` if it skipped work for lack of free space.
     pub(super) fn compact(&self) -> Result<(), StorageError> {
-        let merged = self.merge_all();
+        let merged = self.rotate_and_merge(Rotation::Continue);
         let compacted = self.engine.reclaim();
         self.sizes.measure(&*self.engine);
         merged.and(compacted)
@@ -406,11 +413,15 @@ impl<F: Folder> Journaled<F> {
     /// # Errors
     /// `Full` if there is no free space for the merge, in which case the journal keeps the rows.
     pub(super) fn merge_all(&self) -> Result<(), StorageError> {
+        self.rotate_and_merge(Rotation::Close)
+    }
+
+    fn rotate_and_merge(&self, rotation: Rotation) -> Result<(), StorageError> {
         let writer = &mut *locked(&self.journal);
         if !self.can_merge() || self.engine.is_behind() {
             return Err(StorageError::Full);
         }
-        self.write_pending(writer, true).inspect_err(|error| self.fail(error))?;
+        self.write_pending(writer, Some(rotation)).inspect_err(|error| self.fail(error))?;
         // Keep the journal locked until the merge finishes: the next rotation relies on the engine having these rows.
         match writer.merging.take().map(JoinHandle::join) {
             Some(Err(_)) => Err(StorageError::Io(MERGE_PANICKED.into())),
@@ -418,13 +429,13 @@ impl<F: Folder> Journaled<F> {
         }
     }
 
-    /// Writes the pending record to the journal. If `rotate`, rotates the journal and starts merging the rows of the
-    /// old file.
+    /// Writes the pending record to the journal. With a `rotation`, also starts merging the rows of the old file.
     fn write_pending(
         &self,
         writer: &mut JournalWriter<F::File>,
-        rotate: bool,
+        rotation: Option<Rotation>,
     ) -> Result<Unsynced<F::File>, StorageError> {
+        let rotate = rotation.is_some();
         if rotate && let Some(merging) = writer.merging.take() {
             merging.join().map_err(|_| StorageError::Io(MERGE_PANICKED.into()))?;
         }
@@ -448,6 +459,9 @@ impl<F: Folder> Journaled<F> {
             // Rotation makes the records durable, so the engine never has rows that the journal could lose in a power
             // failure.
             writer.journal.rotate()?;
+            if rotation == Some(Rotation::Continue) {
+                writer.journal.preallocate()?;
+            }
             writer.merging = Some(self.merge(
                 rows,
                 writer.journal.previous_generation(),

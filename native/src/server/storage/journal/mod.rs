@@ -154,12 +154,14 @@ impl<M: Medium> Journal<M> {
         self.files[file].file.write(self.end, bytes).map_err(failed)?;
         self.end += bytes.len();
         self.lengths[file] = self.lengths[file].max(self.end);
-        self.allocate_ahead(file, self.end)
+        self.preallocate()
     }
 
-    /// Preallocates zeros beyond `end`, if there is free space.
-    fn allocate_ahead(&mut self, file: usize, end: usize) -> Result<(), StorageError> {
-        let (length, wanted) = (self.lengths[file], end + self.file_bytes / AHEAD_DIVISOR);
+    /// Writes zeros beyond the last record, if there is free space. [`Self::rotate`] does not, because recovery
+    /// recognises a graceful shutdown by their absence.
+    pub(super) fn preallocate(&mut self) -> Result<(), StorageError> {
+        let file = self.head.file();
+        let (length, wanted) = (self.lengths[file], self.end + self.file_bytes / AHEAD_DIVISOR);
         if wanted > length {
             let wanted = wanted.next_multiple_of(STEP_BYTES);
             match self.files[file].file.write(length, &vec![0; wanted - length]).map_err(failed) {

@@ -70,6 +70,19 @@ fn a_full_disk_accepts_deletions_and_then_writes_again() {
     }
 }
 
+/// Another process may fill the disk before the next write, which the node needs for its own state.
+#[test]
+fn the_journal_has_preallocated_space_after_a_compaction() {
+    let root = tempfile::tempdir().expect("a directory");
+    let mut store = open(root.path(), StorageKind::Lsm);
+    store.apply(value(1, &"row".into())).expect("applies");
+    store.disk().expect("on disk").engine.compact().expect("compacts");
+    for name in directory::JOURNAL {
+        let bytes = fs::metadata(root.path().join(name)).expect("exists").len();
+        assert!(bytes >= 512 << 10, "{name} has {bytes} bytes");
+    }
+}
+
 #[test]
 fn a_compaction_waits_until_its_live_rows_fit() {
     let root = tempfile::tempdir().expect("a directory");
