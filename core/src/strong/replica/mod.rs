@@ -89,7 +89,7 @@ impl Replica {
         Ok(Self {
             group: row.group,
             raft: Raft::start(now, start, context.settings, rng, bugs),
-            clock: Clock::new(map.state.clock_ms, now),
+            clock: Clock::new(&map, now),
             state_machine: map,
             log_rows,
             entry_rows: EntryRows::default(),

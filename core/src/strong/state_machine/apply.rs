@@ -50,6 +50,7 @@ impl StateMachine {
                     if let Action::Effects { replies, .. } = &command.action {
                         rows += replies.len();
                     }
+                    self.last_command = *point;
                     let result = self.execute(&mut buffer, &command);
                     self.tolerate(result, Applied::Corrupt)?
                 }

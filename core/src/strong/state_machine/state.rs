@@ -72,6 +72,8 @@ pub(in crate::strong) struct StateMachine {
     pub(in crate::strong) is_bounded: bool,
     pub(in crate::strong) progress: Progress,
     pub(super) idempotency: IdempotencyCache,
+    /// The last command applied, or else the last entry at the time of [`Self::read`].
+    pub(in crate::strong) last_command: LogId,
     /// True if no other replica applies the log. Only then may an entry fail because of a corrupt row.
     pub(in crate::strong) is_only_replica: bool,
     pub(in crate::strong) bugs: Planted,
@@ -92,8 +94,8 @@ impl StateMachine {
         };
         let is_bounded = progress.is_some();
         let progress = progress.unwrap_or_else(|| Progress { last_use_ms: state.clock_ms, ..Progress::default() });
-        let idempotency = IdempotencyCache::default();
-        Ok(Self { generation, state, is_bounded, progress, idempotency, is_only_replica: false, bugs })
+        let (idempotency, last_command) = (IdempotencyCache::default(), state.applied);
+        Ok(Self { generation, state, is_bounded, progress, idempotency, last_command, is_only_replica: false, bugs })
     }
 
     /// Reverts to the last written state, after [`Self::apply`] has failed.
