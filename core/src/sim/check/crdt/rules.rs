@@ -131,6 +131,10 @@ impl<'a> History<'a> {
             }
             // A plain write that gets a second dot has seen more than it has reset.
             Some(_) if is_increment && other.change().is_none() && self.are_dots_ambiguous(write, other) => false,
+            // Its context includes superseded versions, which may be only some of a write's.
+            Some(theirs) if other.change().is_none() => {
+                own.dot != theirs.dot && dots.clone().all(|dot| theirs.replaced.covers(dot))
+            }
             Some(theirs) if is_named(other) && self.may_outlive_removal(write, item, theirs.at) => false,
             // Combined changes that got new dots all report the same one.
             Some(theirs) => own.dot != theirs.dot && theirs.replaced.covers(own.dot),
