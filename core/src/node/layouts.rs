@@ -199,7 +199,7 @@ impl Layouts {
     ) -> SortedMap<NodeId, ActorId> {
         let is_dead = |node: &NodeId| match membership.member(node).map(|known| &known.member) {
             Some(member) if member.state != State::Dead => false,
-            // A process that has announced its shutdown serves no more reads.
+            // A process that has announced its shutdown exits within `SHUTDOWN_DRAIN_MAX`.
             Some(member) if member.stopped => true,
             _ => dead_since.get(node).is_some_and(|since| now.since(*since) >= ABANDON_AFTER),
         };

@@ -148,6 +148,9 @@ impl<S: Storage> Coordinator<'_, S> {
 
     /// Retransmits or hedges the request when its timer is due.
     pub(super) fn forward_on_time(&mut self) {
+        if !self.is_idempotent() {
+            self.fail_over_forward();
+        }
         let (now, transfer_time) = (self.context.effects.now, self.transfer_time());
         let Stage::Forwarded(forwarded) = &mut self.operation.stage else { return };
         if forwarded.retry.is_due(now, transfer_time) {
@@ -169,16 +172,20 @@ impl<S: Storage> Coordinator<'_, S> {
     }
 
     /// Re-evaluates the request after the layout or the set of down nodes has changed. If its coordinator is down,
-    /// fails over to another owner, unless that could duplicate a write.
+    /// fails over to another owner, unless that could duplicate a write. Such a write waits until its first retry is
+    /// due, because a node that shuts down gracefully still finishes it.
     pub(super) fn fail_over_forward(&mut self) {
-        let down = &self.routing.down;
+        let (down, now, is_idempotent) = (&self.routing.down, self.context.effects.now, self.is_idempotent());
         let Stage::Forwarded(forwarded) = &mut self.operation.stage else { return };
+        if !is_idempotent && forwarded.tried.values().all(|sent_at| now < *sent_at + FORWARD_RETRY) {
+            return;
+        }
         let (lost, to): (Vec<NodeId>, Vec<NodeId>) = forwarded.awaiting.drain(..).partition(|node| down.contains(node));
         forwarded.awaiting = to;
         let Some(coordinator) = lost.into_iter().next().filter(|_| forwarded.awaiting.is_empty()) else { return };
         let error = forwarded.deferred_error.take().unwrap_or(RequestError::Timeout { coordinator });
         let tried = forwarded.tried.clone();
-        match self.next_owner(&tried).filter(|_| self.is_idempotent()) {
+        match self.next_owner(&tried).filter(|_| is_idempotent) {
             Some(to) => self.forward_to(to),
             None => self.end(Err(error)),
         }

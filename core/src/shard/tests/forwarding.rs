@@ -99,7 +99,19 @@ fn a_write_is_never_forwarded_to_two_owners() {
     cluster.run(3_000);
     let token = cluster.request("d", put(&key, "2"));
     cluster.down(&["a"]);
+    cluster.run(600);
     assert_eq!(describe(&cluster.replies[&token]), "timeout");
+}
+
+#[test]
+fn an_owner_that_has_announced_its_shutdown_finishes_a_forwarded_write() {
+    let (mut cluster, key) = start(&FIVE);
+    let token = cluster.request("d", put(&key, "1"));
+    cluster.down(&["a"]);
+    cluster.silent(&[]);
+    cluster.run(100);
+    assert!(describe(&cluster.replies[&token]).starts_with("1 by"), "{}", describe(&cluster.replies[&token]));
+    assert_eq!(cluster.count(|kind| matches!(kind, EventKind::Minted { .. })), 1);
 }
 
 #[test]

@@ -13,6 +13,7 @@ use crate::event::EventKind;
 use crate::hash::{Position, Slice};
 use crate::id::{Key, NodeId};
 use crate::layout::{Active, Rings};
+use crate::limits;
 use crate::node::Node;
 use crate::shard;
 use crate::sim::check::Scope;
@@ -26,8 +27,6 @@ use crate::view::ProcessState;
 
 /// A store announces its tick every few seconds. Within this time, a node that will remember it has received it.
 const TICK_SEEN_WITHIN: Duration = Duration::from_secs(20);
-/// The time between the start of a graceful shutdown and the exit of the process.
-const SHUTDOWN_DELAY: Duration = Duration::from_millis(200);
 
 impl World {
     /// Applies an action at the current time.
@@ -292,7 +291,7 @@ impl World {
     /// Schedules the exit of a process that is shutting down, once its last messages are out.
     pub(super) fn end_soon(&mut self, host: HostIndex, boot: u64) {
         self.cluster.hosts[host].ending = true;
-        self.put(self.cluster.now + SHUTDOWN_DELAY, Item::End { host, boot });
+        self.put(self.cluster.now + limits::SHUTDOWN_DRAIN_MAX, Item::End { host, boot });
     }
 
     fn set_clock(&mut self, host: HostIndex, jump_ms: i64, drift_ppm: i32) {

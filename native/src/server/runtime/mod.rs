@@ -47,6 +47,7 @@ use quorate_core::event::OperationKind;
 use quorate_core::hash::{Position, Slice};
 use quorate_core::id::{Address, EventName, NodeId};
 use quorate_core::layout::{ChangeError, ChangeSet, LayoutId};
+use quorate_core::limits;
 use quorate_core::listing::{ListError, ListPage, ListRequest, SortedRequest};
 use quorate_core::node::{BroadcastSendError, JoinError, LayoutRequest, Node, StartError};
 use quorate_core::prefetch::{POLL_INTERVAL, Prefetch};
@@ -103,6 +104,8 @@ const INSPECTION_TIMEOUT: Duration = Duration::from_secs(5);
 const EVENTS_WAITING_MAX: usize = 1_024;
 /// The timeout for sending the shutdown announcement.
 const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(1);
+/// The interval at which a stopping node checks whether it still has requests.
+const DRAIN_POLL_INTERVAL: Duration = Duration::from_millis(50);
 /// The timeout for transferring Raft leadership at shutdown.
 const LEADERSHIP_TRANSFER_TIMEOUT: Duration = Duration::from_secs(2);
 
@@ -505,16 +508,28 @@ impl Runtime {
         Ok(all)
     }
 
-    /// Announces the shutdown to the cluster, and syncs the store. All requests must have finished.
+    /// Announces the shutdown to the cluster, finishes the requests that peers have forwarded, and syncs the store.
+    /// The requests of this node's own clients must have finished.
     ///
     /// # Errors
     /// [`StorageError`] when the last writes could not be made durable; none of them was acknowledged.
     pub async fn stop(&self) -> Result<(), StorageError> {
         // A hung control plane must not block the exit.
         let _ = timeout(SHUTDOWN_TIMEOUT, call(&self.control, |notify| ControlInput::Stop { notify })).await;
+        let _ = timeout(limits::SHUTDOWN_DRAIN_MAX, self.drain()).await;
         let shards = self.shards.iter().map(|shard| call(shard, |notify| ShardInput::Stop { notify }));
         let _ = timeout(SHUTDOWN_TIMEOUT, join(self.peers.flushed(), join_all(shards))).await;
         self.store.sync()
+    }
+
+    /// Waits until no shard has a request. The first pause is for those that peers sent before the announcement.
+    async fn drain(&self) {
+        loop {
+            tokio::time::sleep(DRAIN_POLL_INTERVAL).await;
+            if self.shards(Shard::requests_in_flight).await.is_ok_and(|counts| counts.iter().all(|count| *count == 0)) {
+                return;
+            }
+        }
     }
 
     /// Accepts a peer connection. Returns `None` if the request is not a peer upgrade. `permit` is held until the
