@@ -57,6 +57,11 @@ impl Consensus {
         attempt.into_iter().chain(self.acceptor.any_accepted()).max_by_key(|layout| layout.cluster_version())
     }
 
+    /// Returns the layout that this node has accepted as the successor of `base`.
+    pub(super) fn accepted(&self, base: LayoutId) -> Option<&Layout> {
+        self.acceptor.accepted(base)
+    }
+
     /// Queues an operator's request, and checks it in this step.
     pub(super) fn request(&mut self, context: &mut Context<impl Storage>, token: Token, request: Wanted) {
         if self.requests.push(context, token, request) {
