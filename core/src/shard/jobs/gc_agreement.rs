@@ -299,9 +299,10 @@ impl Agreements {
             context.send_watermark_if_behind(from, slice, &store.floor);
         }
         if done {
-            // Another leader finished first.
+            // Another leader finished first, and the store that has requested this round may have missed that too.
             self.rounds.remove(&slice);
             context.waiting.unblock(slice);
+            announce(context, slice, context.pending_marks(slice), from);
         } else {
             self.compare_if_sealed(context, slice);
         }
