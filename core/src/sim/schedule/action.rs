@@ -18,6 +18,7 @@ use crate::event::EventId;
 use crate::hash::Slice;
 use crate::id::{Key, NodeId, RequestKey};
 use crate::planted::PlantedBug;
+use crate::sim::RegionAction;
 
 /// The initial configuration of a simulation. Append new fields: shared URLs encode them by position.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -471,6 +472,17 @@ pub enum Action {
         /// True to include the values.
         values: bool,
     },
+}
+
+impl Action {
+    /// Returns true if it starts a new node, which gets the next name.
+    #[must_use]
+    pub fn adds_node(&self) -> bool {
+        match self {
+            Self::Layout { change, .. } => matches!(change.as_region(), Some(RegionAction::Start(_))),
+            _ => matches!(self, Self::Add | Self::AddApart),
+        }
+    }
 }
 
 impl ConsistencyOptions {

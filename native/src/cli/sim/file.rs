@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::io;
 use std::path::Path;
 
-use quorate_core::sim::{Action, Recorded, Schedule, node_name};
+use quorate_core::sim::{Recorded, Schedule, node_name};
 use serde_json::Value;
 
 use super::SimError;
@@ -45,7 +45,7 @@ fn check(text: &str, recorded: &Recorded) -> Result<(), String> {
     if let Some(field) = unknown_field(&written, &understood) {
         return Err(format!("unknown field {field}: it is misspelt, or from another release"));
     }
-    let added = steps.iter().filter(|step| step.action == Action::Add).count();
+    let added = steps.iter().filter(|step| step.action.adds_node()).count();
     let count = usize::from(setting.nodes) + added;
     let names: BTreeSet<String> = (0..=u8::MAX).take(count).map(|index| node_name(index).as_str().to_owned()).collect();
     for (number, step) in (1..).zip(written["steps"].as_array().into_iter().flatten()) {
@@ -104,15 +104,15 @@ mod tests {
     fn a_schedule_round_trips_however_an_editor_encodes_it() {
         let directory = tempfile::tempdir().expect("a directory");
         let path = directory.path().join("schedule.json");
-        let recorded = |mode| {
-            let schedule = Schedule::swarm(7, mode);
+        let recorded = |seed, mode| {
+            let schedule = Schedule::swarm(seed, mode);
             Recorded { about: "what it shows".to_owned(), moment: None, schedule }
         };
-        for recorded in [recorded(sim::Mode::Strong), recorded(sim::Mode::Safety)] {
+        for recorded in [recorded(sim::REGION_SEEDS.start, sim::Mode::Strong), recorded(7, sim::Mode::Safety)] {
             write_schedule(&path, &recorded).expect("written");
             assert_eq!(read_schedule(&path).expect("read"), recorded);
         }
-        let recorded = recorded(sim::Mode::Safety);
+        let recorded = recorded(7, sim::Mode::Safety);
         let text = std::fs::read_to_string(&path).expect("read");
         assert!(text.starts_with("{\n  \"about\": \"what it shows\",\n  \"setting\": {"), "{text:.80}");
         for marked in text::tests::marked(&text) {

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use quorate_core::config::Replication;
 use quorate_core::id::{Key, NodeId};
 use quorate_core::sim::script::{Instruction, Script};
-use quorate_core::sim::{Action, Schedule, Setting};
+use quorate_core::sim::{Schedule, Setting};
 use serde::Deserialize;
 use serde_json::Value;
 
@@ -15,7 +15,6 @@ use super::question::{PaperTask, Question};
 use super::sentence::{self, Variant};
 use crate::model::StageView;
 use crate::model::annotations::Annotations;
-use crate::model::regions::starts_node;
 use crate::playground::lesson::catalog as lessons;
 use crate::views::catalog;
 
@@ -166,8 +165,7 @@ impl Demo {
             let step = self.parse_step(&filled(json), number).map_err(located)?;
             let mut instructions = Vec::new();
             step.run.iter().try_for_each(|json| instruction::parse(json, &mut instructions)).map_err(located)?;
-            let adds = |action: &Action| matches!(action, Action::Add | Action::AddApart) || starts_node(action);
-            for _ in instructions.iter().filter(|next| matches!(next, Instruction::Do(action) if adds(action))) {
+            for _ in instructions.iter().filter(|next| matches!(next, Instruction::Do(action) if action.adds_node())) {
                 nodes = (nodes + 1).min(Schedule::NODES_MAX);
             }
             // Other steps may be written for other values of the controls.
