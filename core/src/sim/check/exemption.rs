@@ -57,6 +57,7 @@ exemptions! {
         "unless it is corrupt or its disk was restored or replaced and is detected as stale";
     LostUnacknowledged, "lost_unacknowledged", "change-feed.md":
         "a write that was never acknowledged, and is then lost with all its replicas";
+    TrimmedSloppyWrite, "trimmed_sloppy_write", "change-feed.md": "Such a write can also be missed without a `410`";
     Rescan, "rescan", "testing.md": "except during a listing, a repair or the recovery from a fault";
 }
 

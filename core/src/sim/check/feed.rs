@@ -49,8 +49,13 @@ impl Checker {
             let is_lost = self.oracle.has_lost_unacknowledged(key, held, stored);
             let skew = self.clocks.skew();
             let is_skewed = skew > 2 * RIGHT_WITHIN && expires_partly(cluster, key, WallTime::default()..=latest);
-            if !self.excuses.excuse(key, &[(Exemption::LostUnacknowledged, is_lost), (Exemption::ClockSkew, is_skewed)])
-            {
+            let is_trimmed = consumer.has_skipped && self.oracle.lacks_only_sloppy_writes(key, held, stored);
+            let exemptions = [
+                (Exemption::LostUnacknowledged, is_lost),
+                (Exemption::ClockSkew, is_skewed),
+                (Exemption::TrimmedSloppyWrite, is_trimmed),
+            ];
+            if !self.excuses.excuse(key, &exemptions) {
                 let [held, stored] = [held, stored].map(|set| set.values());
                 let detail = format!("FeedsConverge: for {key:?}, a consumer holds {held:?} instead of {stored:?}");
                 let (invariant, key) = (Invariant::ListsAreWhole, Some(key.clone()));

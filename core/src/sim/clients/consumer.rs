@@ -57,6 +57,8 @@ pub struct Consumer {
     pub cursor: Option<Cursor>,
     /// The error of its last request.
     pub(crate) failure: Option<FeedError>,
+    /// True if a log has dropped rows that it had not read, since it last started over.
+    pub(crate) has_skipped: bool,
     pub(crate) options: ConsumerOptions,
     /// A node of its region.
     pub(crate) home: NodeId,
@@ -74,7 +76,7 @@ pub struct Consumer {
 impl Consumer {
     pub(crate) fn new(home: NodeId, options: ConsumerOptions) -> Self {
         let (keys, restarts, pages) = Default::default();
-        let (caught_up_at, cursor, failure, host, walk, tail) = Default::default();
+        let (caught_up_at, cursor, failure, has_skipped, host, walk, tail) = Default::default();
         let (entries, turn, stage, began) = (0, 0, Stage::Start, Time::ZERO);
         Self {
             keys,
@@ -83,6 +85,7 @@ impl Consumer {
             caught_up_at,
             cursor,
             failure,
+            has_skipped,
             options,
             home,
             turn,
@@ -175,11 +178,13 @@ impl Consumer {
         }
     }
 
-    fn apply(&mut self, Changes { found, cursor, has_more, .. }: Changes) {
+    fn apply(&mut self, Changes { found, cursor, has_more, has_skipped, .. }: Changes) {
         self.cursor = alloc::format!("{cursor}").parse().ok();
         assert_eq!(self.cursor, Some(cursor), "a cursor survives its text");
+        self.has_skipped |= has_skipped;
         if self.stage == Stage::Start {
             self.keys.clear();
+            self.has_skipped = false;
             self.stage = Stage::List(None);
             return;
         }

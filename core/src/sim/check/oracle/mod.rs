@@ -255,6 +255,16 @@ impl Oracle {
         history.minted.keys().any(|dot| is_seen(*dot) && is_lost(*dot))
     }
 
+    /// Returns true if `held` is behind `stored` only by writes that no strict quorum has acknowledged.
+    pub(super) fn lacks_only_sloppy_writes(&self, key: &Key, held: &SiblingSet, stored: &SiblingSet) -> bool {
+        let Some(history) = self.keys.get(key) else { return false };
+        let is_strict = |dot: Dot| history.acknowledged.iter().any(|write| write.dot == dot && write.strict);
+        let is_stored =
+            |dot: &Dot| if stored.is_empty() { history.may_be_deletion(*dot) } else { stored.contains(*dot) };
+        let missed = || history.minted.keys().copied().filter(is_stored).filter(|dot| !held.context().covers(*dot));
+        missed().next().is_some() && !missed().any(is_strict)
+    }
+
     fn is_past_of_acknowledged(&self, key: &Key, history: &History, dot: Dot) -> bool {
         history.minted.keys().any(|of| history.is_past(dot, *of) && self.is_acknowledged(key, *of))
     }
