@@ -10,15 +10,16 @@ use crate::hash::Position;
 use crate::id::Key;
 use crate::layout::{Layout, RegionId};
 use crate::shard;
-use crate::sim::Invariant;
 use crate::sim::world::{Cluster, Host};
+use crate::sim::{Fault, Invariant};
 
 impl Checker {
     pub(crate) fn check_outboxes(&mut self, cluster: &Cluster) {
         let Some(rings) = cluster.rings() else { return };
         self.region_added.retain(|region, _| rings.layout().region_name(*region).is_some());
-        // Without a budget, losses are not recorded.
-        if !rings.layout().has_several_regions() || cluster.setting.unsparing {
+        // Without a budget, losses are not recorded. A force gives up the replicas and outboxes of any number of nodes.
+        let is_forced = self.tally.faults.contains_key(&Fault::Force);
+        if !rings.layout().has_several_regions() || cluster.setting.unsparing || is_forced {
             return;
         }
         if !cluster

@@ -192,11 +192,14 @@ impl Checker {
             let facts = Facts { key, oracle: &self.oracle, forgotten: &|dot| cluster.has_forgotten(slice, dot) };
             sessions.wrote(now, token, open, dot, &facts);
         }
-        // The reply lists the owners of the newest layout. Under an older one a fallback may have made up the quorum.
+        // The reply lists the owners of the newest layout. Under an older one a fallback may have made up the quorum,
+        // or the client's smaller quorum may have been met by fewer of them.
         let rings = cluster.index(&success.coordinator).and_then(|host| cluster.hosts[host].control()).map(Node::rings);
         let is_settled =
             rings.is_some_and(|rings| rings.id.version == success.layout_version && rings.is_settled(slice));
-        let is_sloppy = !is_settled && !open.call.options.strict && !success.answers.stand_ins.is_empty();
+        let has_fallback = !open.call.options.strict && !success.answers.stand_ins.is_empty();
+        let is_reduced = open.call.options.quorum.is_some_and(|chosen| chosen < cluster.replication().w.get());
+        let is_sloppy = !is_settled && (has_fallback || is_reduced);
         let strict = self.replications.is_strict(open, success, |quorums| quorums.w.get()) && !is_sloppy;
         let written = success.set.live().find(|(live, _)| *live == dot);
         written.into_iter().for_each(|(_, version)| self.oracle.know_version(key, dot, version));

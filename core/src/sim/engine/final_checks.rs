@@ -17,8 +17,9 @@ use crate::sim::check::{
     corrupt_replica, corrupt_strong_replica, diverged_replicas, hints_left, layout_disagreement,
     membership_disagreement, misindexed_store, not_ready, outbox_left, wrong_number_of_voters,
 };
-use crate::sim::world::{HostIndex, true_wall};
+use crate::sim::world::{HostIndex, Release, true_wall};
 use crate::sim::{ClientOperation, Invariant, RequestOptions, StrongOperation, Verdict};
+use crate::view::ProcessState;
 
 /// The interval at which conditions are polled.
 const STRIDE: Duration = Duration::from_millis(500);
@@ -237,9 +238,31 @@ impl World {
     }
 
     fn wait_until_stable(&mut self) -> bool {
+        let unless_rejected =
+            |world: &Self| layout_disagreement(&world.cluster).filter(|_| world.rejected_joiners().is_empty());
+        if !self.wait_for(Invariant::OneLayout, STABLE_WITHIN, unless_rejected) {
+            return false;
+        }
+        for host in self.rejected_joiners() {
+            self.cluster.hosts[host].installed = Release::Newest;
+            self.end_process(host, ProcessState::Stopped);
+            self.start(host);
+        }
         self.wait_for(Invariant::OneLayout, STABLE_WITHIN, |world| layout_disagreement(&world.cluster))
             && self.wait_for(Invariant::HealedCoreProgresses, STABLE_WITHIN, |world| not_ready(&world.cluster))
             && self.wait_for(Invariant::OneMembership, STABLE_WITHIN, |world| membership_disagreement(&world.cluster))
+    }
+
+    /// Returns the nodes on the older release that were not owners yet when the upgrade finished. Their peers reject them
+    /// until an operator upgrades them.
+    fn rejected_joiners(&self) -> Vec<HostIndex> {
+        let is_rejected = |index: &HostIndex| {
+            let host = &self.cluster.hosts[*index];
+            self.layout().is_some_and(|layout| {
+                !layout.is_owner(&host.node) && host.max_cluster_version() < layout.cluster_version()
+            })
+        };
+        self.present_hosts().into_iter().filter(is_rejected).collect()
     }
 
     /// Returns the number of anti-entropy turns in which regions are compared once, or 0 if there is only one region.
