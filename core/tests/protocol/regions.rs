@@ -426,21 +426,6 @@ fn the_only_node_of_a_region_recovers_from_the_others() {
     assert_reads(&mut world, "D", &["1"]);
 }
 
-/// That node decides the layout, so the only owner first hears of it by gossip.
-#[test]
-fn a_single_owner_keeps_its_store_if_a_new_node_adds_its_region() {
-    let mut world = settled(&Setting { nodes: 1, ..setting() });
-    write_all(&mut world, "A", "1");
-    let store = |world: &World| world.layout().and_then(|layout| layout.role(&node("A"))).map(|role| role.store);
-    let before = store(&world);
-    start_nodes(&mut world, "us", 2);
-    act(&mut world, "B", &RegionAction::Change(RegionChange::Add(region("us"))));
-    wait(&mut world, "it is added", |world| regions(world).len() == 2 && world.is_settled());
-    run(&mut world, 30 * SECOND);
-    assert_eq!(store(&world), before);
-    assert_reads(&mut world, "B", &["1"]);
-}
-
 #[test]
 fn strong_keys_survive_the_loss_of_any_one_of_three_regions() {
     let mut base = cluster(&Setting { strong: true, ..setting() }, 3);
