@@ -17,6 +17,23 @@ pub(crate) fn release_free() {
     mi_collect(true);
 }
 
+/// Counts the bytes that a thread allocates for other threads to free. The allocator reuses such a block only at every
+/// hundredth slow allocation of its thread, so it would keep up to a hundred large values.
+#[derive(Default)]
+pub(crate) struct HandedOut(usize);
+
+impl HandedOut {
+    const COLLECT_AFTER_BYTES: usize = 4 * 1_024 * 1_024;
+
+    pub(crate) fn add(&mut self, bytes: usize) {
+        self.0 += bytes;
+        if self.0 >= Self::COLLECT_AFTER_BYTES {
+            self.0 = 0;
+            mi_collect(false);
+        }
+    }
+}
+
 /// Returns the bytes that the process may use: the machine's, or fewer if a container or a service manager limits it.
 pub(crate) fn limit() -> Option<usize> {
     cfg_select! {

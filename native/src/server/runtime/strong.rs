@@ -18,9 +18,12 @@ use super::input::{ControlInput, StrongInput};
 use super::machine::{Due, Machine};
 use super::outbox::Outbox;
 use super::peer_spans::PeerSpans;
+use super::wake::send_or_block;
 use crate::epoch;
+use crate::server::memory::returned_bytes;
 use crate::server::number_map::NumberMap;
 use crate::server::observability::trace;
+use crate::server::process::memory::HandedOut;
 use crate::server::storage::{Store, Writer};
 
 pub(super) struct StrongMachine {
@@ -31,6 +34,7 @@ pub(super) struct StrongMachine {
     next_token: u64,
     /// Replies that have not been delivered yet.
     replies: Vec<(oneshot::Sender<StrongReply>, StrongReply)>,
+    handed_out: HandedOut,
     evaluators: Arc<Evaluators>,
     /// Evaluations that have not been started yet.
     evaluations: Vec<Evaluation>,
@@ -62,6 +66,7 @@ impl StrongMachine {
             callers,
             next_token,
             replies,
+            handed_out: HandedOut::default(),
             evaluators,
             evaluations,
             stopping,
@@ -83,13 +88,14 @@ impl StrongMachine {
                 }
                 Output::Reply { token, reply } => {
                     self.spans.end_strong(token);
+                    self.handed_out.add(returned_bytes(&reply));
                     self.replies.extend(self.callers.remove(&token).map(|caller| (caller, *reply)));
                 }
                 Output::Sync { upto } => due.sync = Some(upto),
                 Output::Wake { at } => due.wake = Some(at),
                 Output::Control(event) => {
                     // Cannot deadlock: the control plane never blocks on another state machine.
-                    let _ = self.control.blocking_send(ControlInput::Shard(event));
+                    send_or_block(&self.control, ControlInput::Shard(event));
                 }
                 Output::MayStop => respond(self.stopping.take(), ()),
                 Output::Evaluate(evaluation) => self.evaluations.push(*evaluation),

@@ -228,6 +228,22 @@ fn stalled_clients_neither_exhaust_the_memory_nor_starve_others() {
     assert!(grown < 100 << 20, "the peak grew by {grown} bytes");
 }
 
+/// One thread allocates each value, and another frees it.
+#[test]
+fn the_memory_of_a_value_that_was_read_is_reused() {
+    let cluster = Cluster::start(1, &[]);
+    let node = &cluster.nodes[0];
+    for path in ["/api/v1/data/large", "/api/v1/strong/data/large"] {
+        wait_until("a write", || node.request("PUT", path, &[], &vec![7; MIB]).status == 200);
+        let before = node.peak_resident_bytes();
+        for _ in 0..100 {
+            assert_eq!(node.request("GET", path, &[("Accept", "application/octet-stream")], &[]).body.len(), MIB);
+        }
+        let grown = node.peak_resident_bytes() - before;
+        assert!(grown < 40 << 20, "the peak grew by {grown} bytes for {path}");
+    }
+}
+
 #[test]
 fn a_small_compressed_batch_is_not_parsed_into_a_large_one() {
     let cluster = Cluster::start(1, &[]);
