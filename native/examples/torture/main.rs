@@ -171,7 +171,8 @@ impl Phase<'_> {
         let mut tally = std::mem::take(&mut *tally.lock().unwrap_or_else(PoisonError::into_inner));
         self.log("all faults are healed");
         if self.arguments.older.is_some() {
-            tally.anomalies.extend(upgrade::failed_again(&operations, began.into(), &tally.restarts));
+            let failures = upgrade::failed_again(&operations, began.into(), &tally);
+            tally.anomalies.extend(failures);
         }
         let settled =
             self.watch(nodes.wait_settled(SETTLED_WITHIN), || "waiting for the cluster to settle".into()).await;

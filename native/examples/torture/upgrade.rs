@@ -1,17 +1,16 @@
 //! A rolling upgrade under load. The nodes are restarted one by one with the newer binary, then the older, then the
 //! newer again; finally the cluster version is raised. No other faults are injected, so a client's request may fail
-//! once, but its next one on a node that is ready must succeed.
+//! once, but its next one on a node that is ready must succeed. Only earlier releases may abandon a forwarded write.
 
 use std::collections::BTreeMap;
-use std::ops::Range;
 use std::path::Path;
 use std::time::Duration;
 
 use hyper::Method;
 use tokio::time::{Instant, sleep};
 
-use crate::faults::{Kind, Nemesis};
-use crate::history::{Operation, Outcome};
+use crate::faults::{Kind, Nemesis, Tally};
+use crate::history::{Action, Operation, Outcome};
 use crate::http::Session;
 use crate::nodes::Nodes;
 
@@ -40,6 +39,7 @@ impl Nemesis {
                 self.restart_with(kind, executable, node, nodes).await?;
             }
         }
+        self.note(|tally| tally.mixed_until = (older != newer).then(Instant::now));
         finish(nodes).await?;
         if older_version.is_none() || cluster_version(nodes).await? != older_version {
             // A downgrade is no longer possible: the older binary must refuse to start.
@@ -107,16 +107,18 @@ async fn finish(nodes: &Nodes) -> Result<(), String> {
 }
 
 /// Returns a message for each client that failed twice or more in a row, listing those failures. A retry that the
-/// restarting node itself rejects does not count: the manual says to retry on a node that is ready.
-pub(crate) fn failed_again(
-    operations: &[Operation],
-    began: Instant,
-    restarts: &[(String, Range<Instant>)],
-) -> Vec<String> {
-    let is_restarting = |operation: &Operation| {
+/// restarting node itself rejects does not count: the manual says to retry on a node that is ready. Nor does a write
+/// with an unknown outcome during a restart, while some node runs the older release.
+pub(crate) fn failed_again(operations: &[Operation], began: Instant, tally: &Tally) -> Vec<String> {
+    let restarts_during = |operation: &Operation| {
         let [invoked, returned] =
             [operation.invoked_us, operation.returned_us].map(|us| began + Duration::from_micros(us));
-        restarts.iter().any(|(node, down)| *node == operation.node && down.start <= returned && invoked < down.end)
+        tally.restarts.iter().filter(move |(_, down)| down.start <= returned && invoked < down.end)
+    };
+    let is_restarting = |operation: &Operation| restarts_during(operation).any(|(node, _)| *node == operation.node);
+    let is_abandoned = |operation: &Operation| {
+        !matches!(operation.action, Action::Get { .. })
+            && restarts_during(operation).any(|(_, down)| Some(down.start) < tally.mixed_until)
     };
     let mut failures: BTreeMap<u64, Vec<&Operation>> = BTreeMap::new();
     let mut worst = BTreeMap::new();
@@ -125,6 +127,7 @@ pub(crate) fn failed_again(
         match &operation.outcome {
             Outcome::Acknowledged { .. } | Outcome::Shown { .. } => row.clear(),
             Outcome::Failed(_) if !row.is_empty() && is_restarting(operation) => {}
+            Outcome::Unknown(_) if !row.is_empty() && is_abandoned(operation) => {}
             Outcome::Failed(_) | Outcome::Unknown(_) => row.push(operation),
         }
         if row.len() > 1 {
@@ -141,12 +144,12 @@ pub(crate) fn failed_again(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::history::Action;
 
     #[test]
-    fn a_second_failure_is_excused_only_at_the_node_that_is_restarting() {
+    fn a_second_failure_is_excused_only_at_the_restarting_node_or_beside_the_older_release() {
         let began = Instant::now();
-        let restarts = [("a".to_owned(), began + Duration::from_secs(1)..began + Duration::from_secs(3))];
+        let restarts = vec![("a".to_owned(), began + Duration::from_secs(1)..began + Duration::from_secs(3))];
+        let mut tally = Tally { restarts, ..Tally::default() };
         let failure = |(node, second): (&str, u64)| Operation {
             client: 0,
             node: node.into(),
@@ -165,7 +168,15 @@ mod tests {
         ];
         for (failures, is_violation) in table {
             let operations: Vec<_> = failures.iter().copied().map(failure).collect();
-            assert_eq!(!failed_again(&operations, began, &restarts).is_empty(), is_violation, "{failures:?}");
+            assert_eq!(!failed_again(&operations, began, &tally).is_empty(), is_violation, "{failures:?}");
+        }
+        for (second, mixed_until, is_violation) in
+            [(2, Some(9), false), (4, Some(9), true), (2, Some(0), true), (2, None, true)]
+        {
+            let (action, outcome) = (Action::Delete { context: String::new() }, Outcome::Unknown("504".into()));
+            let operations = [failure(("a", 1)), Operation { action, outcome, ..failure(("b", second)) }];
+            tally.mixed_until = mixed_until.map(|second| began + Duration::from_secs(second));
+            assert_eq!(!failed_again(&operations, began, &tally).is_empty(), is_violation, "{second} {mixed_until:?}");
         }
     }
 }
