@@ -71,7 +71,7 @@ test("it shows a running cluster, and leads to demos, lessons, the sandbox and t
       ["Open the sandbox", '.app[data-state="ready"]'],
       ["Install", "h1#installation"],
     ]) {
-      await page.getByRole("link", { name, exact: true }).click();
+      await page.locator(".start").getByRole("link", { name, exact: true }).click();
       await page.locator(goal).waitFor();
       await page.waitForLoadState();
       assert.equal(await page.locator(".start").isVisible(), false, name);
