@@ -86,7 +86,7 @@ pub(crate) struct Tally {
     pub(crate) anomalies: Vec<String>,
     /// The restarts of a rolling upgrade: each node, from the signal that stopped it until it was ready.
     pub(crate) restarts: Vec<(String, Range<Instant>)>,
-    /// The time at which the last node ran the newer release for good.
+    /// The time from which no node runs the older release.
     pub(crate) mixed_until: Option<Instant>,
 }
 
