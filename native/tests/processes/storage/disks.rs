@@ -109,7 +109,7 @@ fn a_full_disk_rejects_writes_and_serves_reads_and_deletes() {
         assert_eq!(node.read("deleted").status, 404);
         // No merge starts within the last 32 MiB, and one that is in progress ends in the first round.
         fs::write(disk.0.join("another program"), vec![1; 130 << 20]).expect("the file fits");
-        for round in 0..4 {
+        for round in 0..=4 {
             if round == 1 {
                 fs::write(disk.0.join("a third program"), vec![1; 20 << 20]).expect_err("the file fills the disk");
             }
