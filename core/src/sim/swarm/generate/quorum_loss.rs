@@ -38,6 +38,10 @@ impl Draw {
         }
     }
 
+    pub(super) fn forces_layout(&self) -> bool {
+        self.steps.iter().any(|step| matches!(step.action, Action::Layout { change: LayoutChange::Force { .. }, .. }))
+    }
+
     /// Partitions some nodes around the time the Raft group is bootstrapped, and has an operator force all others out
     /// on that side.
     fn force_apart(&mut self, rng: &mut Rng) {

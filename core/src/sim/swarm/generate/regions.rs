@@ -76,7 +76,10 @@ impl Draw {
                 *client = format!("{ALL_REGIONS_CLIENT} {client}");
             }
         }
-        (0..rng.below(4)).for_each(|number| self.race_across_regions(&regions, number, &mut rng));
+        // Such a run forces out nodes that keep running, or all replicas of a key. It relies on having no eventual keys.
+        if self.scale.operations > 0 || !self.forces_layout() {
+            (0..rng.below(4)).for_each(|number| self.race_across_regions(&regions, number, &mut rng));
+        }
     }
 
     /// Every region writes the same keys at once. Its coordinator does not hear from one owner, and reaches another

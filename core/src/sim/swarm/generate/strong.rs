@@ -9,7 +9,7 @@ use core::time::Duration;
 use super::{CLIENTS, Draw, SETTLING, ns};
 use crate::id::NodeId;
 use crate::rng::Rng;
-use crate::sim::{Action, DiskFault, LayoutChange, Step, StrongOperation};
+use crate::sim::{Action, DiskFault, StrongOperation};
 use crate::time::Time;
 
 /// The number of operations per run.
@@ -47,8 +47,7 @@ impl Draw {
     pub(super) fn corrupt_strong_keys(&mut self) {
         let mut rng = Rng::labelled(self.setting.seed, "corrupt strong keys");
         // An operator who forces a layout may discard the last intact replica.
-        let forces = |step: &Step| matches!(step.action, Action::Layout { change: LayoutChange::Force { .. }, .. });
-        if rng.chance(500_000) || self.steps.iter().any(forces) {
+        if rng.chance(500_000) || self.forces_layout() {
             return;
         }
         for _ in 0..rng.between(2, 12) {
