@@ -214,7 +214,7 @@ pub enum ChangeError {
     /// No change is in progress that could be reverted.
     #[error("no change is in progress, so there is nothing to revert")]
     NothingToRevert,
-    /// Some nodes run an older release, or have not reported their version since this process started.
+    /// Some nodes run an older release, are dead, or have not reported their version since this process started.
     #[error(
         "the cluster version cannot be raised to {level} yet: {} must be reachable and run a release that supports \
          it. Upgrade or remove these nodes: `quorate upgrade status` lists them all",

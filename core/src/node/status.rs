@@ -101,7 +101,8 @@ impl<S: Storage> Node<S> {
         self.versions.supported_by(&self.context, node)
     }
 
-    /// Returns the owners and present members that do not support `cluster_version`, or whose version is unknown.
+    /// Returns the owners and present members that do not support `cluster_version`, or whose version is unknown, and
+    /// the dead owners that keep the cluster from being raised to it.
     #[must_use]
     pub fn unable(&self, cluster_version: ClusterVersion) -> Vec<NodeId> {
         self.versions.unable(&self.context, &self.membership, self.layouts.history(), cluster_version)

@@ -119,6 +119,20 @@ fn the_cluster_version_rises_automatically_some_time_after_the_upgrade() {
 }
 
 #[test]
+fn a_node_that_was_stopped_for_a_rollback_keeps_the_cluster_version_from_rising() {
+    let day = Duration::from_secs(120);
+    let mut world = older(Setting { raise_after: Some(day), ..Setting::default() });
+    nodes().for_each(|node| install(&mut world, &node, false));
+    let node = node_name(2);
+    world.apply(&Action::Crash { node: node.clone(), disk: CrashEffect::Kept });
+    world.run_until(world.now() + day * 2);
+    change_layout(&mut world, LayoutChange::Raise);
+    install(&mut world, &node, true);
+    assert_eq!(cluster_versions(&world), [ClusterVersion::FIRST.number(); 3]);
+    assert_eq!(world.violations(), []);
+}
+
+#[test]
 fn newer_releases_join_at_the_current_cluster_version() {
     let world = settled(&Setting { nodes: NODES, older: 1, ..Setting::default() });
     assert_eq!(cluster_versions(&world), [ClusterVersion::FIRST.number(); 3]);

@@ -45,6 +45,7 @@ fn status_text(status: &UpgradeResponse) -> String {
         let state = match node.speaks {
             None => "not seen yet",
             Some(cluster_version) if cluster_version < *newest => "to be upgraded",
+            Some(_) if waits_for.contains(&node.node_id) => "down",
             Some(_) => "ready",
         };
         vec![
@@ -85,6 +86,7 @@ mod tests {
         for (shown, part) in [
             (status(2, Some(2), &["b"]), "b     2         to be upgraded"),
             (status(2, None, &["b"]), "b     -         not seen yet"),
+            (status(2, Some(3), &["b"]), "b     3         down"),
             (status(2, Some(2), &["b"]), "version is 2: raising it to 3 waits for b"),
             (status(2, Some(3), &[]), "`quorate upgrade finish` raises it to 3"),
             (status(3, Some(3), &[]), "version is 3: the latest"),
