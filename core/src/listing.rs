@@ -91,7 +91,7 @@ pub enum ListError {
     Overloaded,
     /// An older release may still be running in the cluster.
     #[error(
-        "this listing needs a higher cluster version: once `quorate upgrade status` shows this release on all nodes, run \
+        "this request needs a higher cluster version: once `quorate upgrade status` shows this release on all nodes, run \
          `quorate upgrade finish`"
     )]
     UpgradeUnfinished,

@@ -94,7 +94,9 @@ impl Cursor {
         }
         let fresh = Self::new(routing)?;
         if self.region != fresh.region {
-            return Err(FeedError::OtherRegion);
+            // A region that was removed and added again is a new one.
+            let exists = rings.layout().region_ids().any(|region| region == self.region);
+            return Err(if exists { FeedError::OtherRegion } else { FeedError::Invalidated });
         }
         if (self.layout.0, self.generation) != (fresh.layout.0, fresh.generation) {
             return Err(FeedError::Invalidated);

@@ -21,7 +21,7 @@ pub enum FeedError {
     /// A layout change, or a restore of all nodes, has invalidated all cursors.
     #[error(
         "changes may be missing, because the feed was enabled again, the replication was changed, a layout was \
-         forced or the cluster was restored. {START_OVER}"
+         forced, the cursor's region was removed or the cluster was restored. {START_OVER}"
     )]
     Invalidated,
     /// Too many stores have dropped rows that the cursor had not passed.

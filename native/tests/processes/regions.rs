@@ -185,6 +185,13 @@ fn lose_eu(regions: [&str; 2], steps: &[usize]) {
     strong_put(&nodes[0], "1");
     nodes[3..].iter().for_each(|node| assert_strong(node, "1"));
     nodes[0].cli(&["put", "kept", "1", "--all-regions"]).expect("it is written");
+    let enable = ["layout", "apply", "--feed-retention", "1h", "--yes"];
+    wait_until("the feed is enabled", || nodes[0].cli(&enable).is_ok());
+    let changes = |node: &Node, since: &str| node.get(&format!("/api/v1/changes?since={since}"));
+    wait_until("all serve it", || nodes.iter().all(|node| changes(node, "now").status == 200));
+    settle(&nodes);
+    let cursor = changes(&nodes[0], "now").json()["cursor"].as_str().expect("a cursor").to_owned();
+    assert_eq!(changes(&nodes[3], &cursor).status, 400);
 
     nodes[..3].iter_mut().for_each(Node::kill);
     assert_eq!(nodes[3].write("later", &json!(2)).status, 200);
@@ -197,6 +204,7 @@ fn lose_eu(regions: [&str; 2], steps: &[usize]) {
     run_section("A region is lost", steps, &nodes[3]);
     assert_eq!(nodes[4].get("/api/v1/layout").json()["home_region"], "us");
     assert_eq!(["kept", "later"].map(|key| nodes[4].read(key).status), [200, 200]);
+    assert_eq!(changes(&nodes[4], &cursor).status, 410);
     assert_strong(&nodes[4], "1");
     strong_put(&nodes[5], "2");
     wait_delivered(&nodes[3..]);
