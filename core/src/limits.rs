@@ -268,7 +268,7 @@ pub const SNAPSHOT_PAGE_BYTES_MAX: usize = 512 * 1_024;
 pub const SNAPSHOT_BUFFER_BYTES_MAX: usize = 32 * 1_024 * 1_024;
 /// Longest timeout that a client may request.
 pub const TIMEOUT_MAX: Duration = Duration::from_secs(60);
-/// The time for which a node may finish forwarded requests after it has announced its shutdown.
+/// The time for which a node serves forwarded requests after it has announced its shutdown.
 pub const SHUTDOWN_DRAIN_MAX: Duration = Duration::from_millis(200);
 /// Age up to which a proposed write may still be widened to replace more versions.
 pub const PROPOSAL_AGE_MAX: Duration = Duration::from_secs(10);

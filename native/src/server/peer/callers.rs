@@ -49,6 +49,10 @@ impl Callers {
         locked(&self.0).get(node).is_some_and(|caller| !caller.is_silent)
     }
 
+    pub(super) fn is_empty(&self) -> bool {
+        locked(&self.0).is_empty()
+    }
+
     /// Handles the timeout of a connection that is no longer registered. Unless another one still receives keepalives,
     /// the process loses its name until it connects again.
     pub(super) fn note_silence(&self, hello: &Hello) {

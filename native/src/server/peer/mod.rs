@@ -236,6 +236,11 @@ impl<R: Receive> Peers<R> {
         self.0.callers.contains(node)
     }
 
+    /// Returns true if any node has an open connection to this one.
+    pub(crate) fn has_connections(&self) -> bool {
+        !self.0.callers.is_empty()
+    }
+
     /// Returns the message counters.
     #[must_use]
     pub fn counters(&self) -> &PeerCounters {

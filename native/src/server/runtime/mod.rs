@@ -61,7 +61,7 @@ use quorate_core::transaction::{Execution, Snapshot, StrongError, StrongReply, S
 use quorate_core::view::RaftMemberView;
 use quorate_redis::Task;
 use tokio::sync::{broadcast, mpsc, oneshot, watch as shared};
-use tokio::time::timeout;
+use tokio::time::{sleep, timeout};
 
 use self::announcements::Announcements;
 use self::applications::Applications;
@@ -104,8 +104,6 @@ const INSPECTION_TIMEOUT: Duration = Duration::from_secs(5);
 const EVENTS_WAITING_MAX: usize = 1_024;
 /// The timeout for sending the shutdown announcement.
 const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(1);
-/// The interval at which a stopping node checks whether it still has requests.
-const DRAIN_POLL_INTERVAL: Duration = Duration::from_millis(50);
 /// The timeout for transferring Raft leadership at shutdown.
 const LEADERSHIP_TRANSFER_TIMEOUT: Duration = Duration::from_secs(2);
 
@@ -516,20 +514,13 @@ impl Runtime {
     pub async fn stop(&self) -> Result<(), StorageError> {
         // A hung control plane must not block the exit.
         let _ = timeout(SHUTDOWN_TIMEOUT, call(&self.control, |notify| ControlInput::Stop { notify })).await;
-        let _ = timeout(limits::SHUTDOWN_DRAIN_MAX, self.drain()).await;
+        // Idle shards prove nothing: a request that a peer sent before the announcement may still be on its way.
+        if self.peers.has_connections() {
+            sleep(limits::SHUTDOWN_DRAIN_MAX).await;
+        }
         let shards = self.shards.iter().map(|shard| call(shard, |notify| ShardInput::Stop { notify }));
         let _ = timeout(SHUTDOWN_TIMEOUT, join(self.peers.flushed(), join_all(shards))).await;
         self.store.sync()
-    }
-
-    /// Waits until no shard has a request. The first pause is for those that peers sent before the announcement.
-    async fn drain(&self) {
-        loop {
-            tokio::time::sleep(DRAIN_POLL_INTERVAL).await;
-            if self.shards(Shard::requests_in_flight).await.is_ok_and(|counts| counts.iter().all(|count| *count == 0)) {
-                return;
-            }
-        }
     }
 
     /// Accepts a peer connection. Returns `None` if the request is not a peer upgrade. `permit` is held until the
