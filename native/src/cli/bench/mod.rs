@@ -72,10 +72,10 @@ pub struct BenchArguments {
     /// Fraction of operations that are reads, from 0 to 1
     #[arg(long, value_name = "SHARE", default_value_t = 0.5, value_parser = parse_share)]
     read_share: f64,
-    /// Size of each value, at most 16MiB
+    /// Length of each value, at most 16MiB; as a JSON string it takes 2 bytes more of --max-value-size
     #[arg(long, value_name = "SIZE", default_value = "100", value_parser = parse_value_size)]
     value_size: usize,
-    /// TTL of each written value, in whole seconds [default: no expiry]
+    /// TTL of each written value, rounded up to whole seconds [default: no expiry]
     #[arg(long, value_name = "DURATION")]
     ttl: Option<DurationSetting>,
     /// Use the keys as they are, for example from an earlier run; reading a missing key counts as a failure
@@ -90,8 +90,8 @@ pub struct BenchArguments {
     /// Send each operation directly to an owner of its key, as quorate::Client does [default: to the endpoints]
     #[arg(long)]
     direct: bool,
-    /// Send N operations per request, up to 1,000; each is counted, with the latency of its batch [default: no
-    /// batching]
+    /// Send up to N operations on distinct keys per request, at most 1,000; each is counted, with the latency of its
+    /// batch [default: no batching]
     #[arg(long, value_name = "N", value_parser = value_parser!(u16).range(1..=1_000), conflicts_with_all = ["rate", "direct"])]
     batch: Option<u16>,
     /// Use strong keys; with --direct, writes go to the Raft leader
@@ -165,7 +165,7 @@ pub async fn run(arguments: &BenchArguments, out: &mut impl Write) -> Result<(),
     let mix = Mix::new(arguments.keys, arguments.zipfian, arguments.read_share);
     let nodes = Nodes::new(&responsive(client, &access).await, access, is_strong);
     let nodes = if arguments.direct { nodes.fetch_layout().await? } else { nodes };
-    let values = Values::new(arguments.value_size, arguments.ttl.map(|DurationSetting(ttl)| ttl.as_secs()));
+    let values = Values::new(arguments.value_size, arguments.ttl.map(|DurationSetting(ttl)| ttl));
     let shared = Arc::new(Shared::new(nodes, mix, values, arguments.contexts));
     if !arguments.no_preload {
         prepare(&shared, arguments).await?;

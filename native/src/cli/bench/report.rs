@@ -79,7 +79,7 @@ impl Report<'_> {
     fn conditions(&self) -> String {
         let arguments = self.arguments;
         let pace = match (arguments.rate, arguments.batch) {
-            (_, Some(size)) => format!("closed loop, batches of {size} operations"),
+            (_, Some(size)) => format!("closed loop, batches of up to {size} operations"),
             (Some(rate), None) => format!("open loop at {rate} ops/s, latency measured from the scheduled time"),
             (None, None) => "closed loop".into(),
         };

@@ -1,6 +1,7 @@
 //! The values that the benchmark writes: random letters and digits, which compress no better than users' data.
 
 use std::sync::atomic::{AtomicUsize, Ordering};
+use std::time::Duration;
 
 use rand_distr::{Alphanumeric, Distribution as _};
 
@@ -22,8 +23,9 @@ pub(super) struct Values {
 }
 
 impl Values {
-    pub(super) fn new(bytes: usize, ttl_s: Option<u64>) -> Self {
+    pub(super) fn new(bytes: usize, ttl: Option<Duration>) -> Self {
         let text = Alphanumeric.sample_iter(stream()).take(OFFSETS + bytes).map(char::from).collect();
+        let ttl_s = ttl.map(|ttl| ttl.as_millis().div_ceil(1_000));
         let ttl = ttl_s.map(|ttl_s| format!(r#","ttl_s":{ttl_s}"#)).unwrap_or_default();
         Self { text, bytes, closing: format!(r#""{ttl}}}"#), offset: AtomicUsize::new(0) }
     }
@@ -43,8 +45,11 @@ mod tests {
 
     #[test]
     fn a_body_has_the_requested_size_and_ttl() {
-        for (size, ttl_s) in [(0, None), (1, None), (100, Some(60)), (2 * OFFSETS, None)] {
-            let body: Value = serde_json::from_str(&Values::new(size, ttl_s).next_body().concat()).expect("JSON");
+        let cases =
+            [(0, None, None), (1, Some(500), Some(1)), (100, Some(60_000), Some(60)), (2 * OFFSETS, None, None)];
+        for (size, ttl_ms, ttl_s) in cases {
+            let values = Values::new(size, ttl_ms.map(Duration::from_millis));
+            let body: Value = serde_json::from_str(&values.next_body().concat()).expect("JSON");
             assert_eq!((body["value"].as_str().map(str::len), body["ttl_s"].as_u64()), (Some(size), ttl_s));
         }
     }
