@@ -38,7 +38,9 @@ impl Overwrite {
         reset.reset();
         let mut counter = timeline.counter.clone();
         counter.join(&reset);
-        let resets = counter != timeline.counter || self.is_rewrite && reset.runs() > 0;
+        // The write may also replace a reset that has not arrived here, and that one the reset in this set.
+        let replaces_unseen = self.is_rewrite || !set.context().descends(replaces);
+        let resets = counter != timeline.counter || replaces_unseen && reset.runs() > 0;
         for (dot, state) in set.counters() {
             _ = if resets && reset.includes(state) { replaces.insert(dot) } else { replaces.remove(dot) };
         }

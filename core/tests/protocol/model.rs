@@ -21,7 +21,8 @@ fn every_short_history_reads_as_in_the_model() {
 
 #[test]
 fn long_histories_read_as_in_the_model() {
-    for seed in 0..200 {
+    // In the last one, a delete replaces a reset of the counter that its coordinator has not received.
+    for seed in (0..200).chain([8_005_200_000_143]) {
         assert_eq!(model::check_random(seed, Config::default()), Ok(()), "seed {seed}");
     }
 }
