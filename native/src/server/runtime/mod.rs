@@ -615,7 +615,7 @@ async fn inspect_once_loaded<T: Send + 'static>(
         if let Some(found) = inspection.await? {
             return Ok(found);
         }
-        tokio::time::sleep(POLL_INTERVAL).await;
+        sleep(POLL_INTERVAL).await;
     }
 }
 
