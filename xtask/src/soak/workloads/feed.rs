@@ -63,6 +63,15 @@ pub(super) struct Consumer {
 }
 
 impl Consumer {
+    /// Reads the next page. Returns true if there are more.
+    fn read_page(&mut self, connection: &mut Connection) -> Result<bool> {
+        let since = self.position.as_ref().map_or("now", |(cursor, _)| cursor);
+        let request = format!("GET /api/v1/changes?prefix={}&since={since}&limit=10000", self.prefix);
+        let Some(page) = connection.http(&request, None) else { return Ok(false) };
+        self.on_page(&page)?;
+        Ok(page["more"] == true)
+    }
+
     fn on_page(&mut self, page: &Value) -> Result<()> {
         for entry in page["changes"].as_array().into_iter().flatten() {
             let values = entry["values"].as_array().into_iter().flatten();
@@ -87,11 +96,9 @@ impl Consumer {
 
 impl Workload for Consumer {
     fn step(&mut self, connection: &mut Connection) -> Result<()> {
-        let since = self.position.as_ref().map_or("now", |(cursor, _)| cursor);
-        let request = format!("GET /api/v1/changes?prefix={}&since={since}&limit=10000", self.prefix);
-        if let Some(page) = connection.http(&request, None) {
-            self.on_page(&page)?;
-        }
+        // A page may pass less than a second of the logs, so one for each step would fall behind.
+        let began = Instant::now();
+        while self.read_page(connection)? && began.elapsed() < STALL_MAX {}
         if let Some(Write { key, value, began }) = self.oldest_missing() {
             let (waited, error) = (began.elapsed(), &connection.last_error);
             ensure!(waited < STALL_MAX, "the feed lacks {key} = {value} after {waited:.0?}; last error: {error}");
