@@ -22,12 +22,12 @@ impl Overwrite {
     pub(crate) fn plan(self, set: &mut SiblingSet, replaces: &mut VersionVector, rules: &Rules) -> Vec<NewVersion> {
         let timeline = Timeline::of(set);
         let expired = if self.cleans_up { rules.removable(set, &timeline) } else { BTreeSet::new() };
-        let (mut left, mut expired_entries) = (BTreeSet::new(), BTreeSet::<Dot>::new());
+        let (mut left, mut superseded) = (BTreeSet::new(), BTreeSet::<Dot>::new());
         for (dot, generation) in set.live().filter_map(|(dot, version)| Some((dot, set.generation(dot, version)?))) {
             _ = match generation {
                 Generation::Value(_) if expired.contains(&generation) => replaces.insert(dot),
                 // Each would take a dot range of the vector.
-                Generation::Crdt(..) if expired.contains(&generation) => expired_entries.insert(dot),
+                Generation::Crdt(..) if expired.contains(&generation) => superseded.insert(dot),
                 _ => !replaces.covers(dot) && left.insert(generation),
             };
         }
@@ -38,11 +38,13 @@ impl Overwrite {
         reset.reset();
         let mut counter = timeline.counter.clone();
         counter.join(&reset);
-        // The write may also replace a reset that has not arrived here, and that one the reset in this set.
-        let replaces_unseen = self.is_rewrite || !set.context().descends(replaces);
-        let resets = counter != timeline.counter || replaces_unseen && reset.runs() > 0;
+        let resets = counter != timeline.counter || self.is_rewrite && reset.runs() > 0;
+        // The write may replace a reset that has not arrived, and that in turn the one here. So it writes its own.
+        let repeats_reset = !resets && reset.runs() > 0 && !set.context().descends(replaces);
         for (dot, state) in set.counters() {
             _ = if resets && reset.includes(state) { replaces.insert(dot) } else { replaces.remove(dot) };
+            // Not through the vector: a retry is recognised by it, also on a coordinator that has seen more.
+            superseded.extend((repeats_reset && reset.includes(state)).then_some(dot));
         }
         left.extend(counter.generations().map(|(_, created, _)| Generation::Crdt(CrdtType::Counter, created)));
 
@@ -51,8 +53,8 @@ impl Overwrite {
         for dot in ttl_dots(set) {
             _ = if needed.contains(&dot) { replaces.remove(dot) } else { self.cleans_up && replaces.insert(dot) };
         }
-        set.supersede(|dot| expired_entries.contains(&dot));
-        parts.extend(resets.then(|| Content::Part(Part::Counter(reset)).into()));
+        set.supersede(|dot| superseded.contains(&dot));
+        parts.extend((resets || repeats_reset).then(|| Content::Part(Part::Counter(reset)).into()));
         parts
     }
 }
