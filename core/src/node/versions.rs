@@ -51,10 +51,6 @@ impl Versions {
         }
     }
 
-    fn supports(&self, context: &Context<impl Storage>, node: &NodeId, cluster_version: ClusterVersion) -> bool {
-        self.supported_by(context, node).is_some_and(|supported| supported >= cluster_version)
-    }
-
     /// Returns the participants that do not support `cluster_version`, or whose version is unknown. Until the cluster
     /// has that version, this includes dead owners: they may have been stopped for a rollback.
     pub(super) fn unable(
@@ -67,7 +63,8 @@ impl Versions {
         planted!(context.bugs(), RaiseUnasked, return Vec::new());
         let may_roll_back = history.layout().cluster_version() < cluster_version;
         let is_unable = |node: &&NodeId| {
-            !self.supports(context, node, cluster_version) || may_roll_back && !membership.state_of(node).is_present()
+            self.supported_by(context, node).is_none_or(|supported| supported < cluster_version)
+                || may_roll_back && !membership.state_of(node).is_present()
         };
         participants(membership, history).into_iter().filter(is_unable).cloned().collect()
     }
@@ -126,15 +123,10 @@ impl Versions {
     ) -> Option<Change> {
         let (now, cluster_version) = (context.now(), context.start.config.speaks);
         let raise_after = context.start.config.raise_after?;
-        if history.layout().cluster_version() >= cluster_version {
+        if history.layout().cluster_version() >= cluster_version
+            || !self.unable(context, membership, history, cluster_version).is_empty()
+        {
             self.supported_since = None;
-            return None;
-        }
-        let unable = self.unable(context, membership, history, cluster_version);
-        if !unable.is_empty() {
-            // A mere restart delays the raise, but does not start the wait over.
-            let are_upgraded = unable.iter().all(|node| self.supports(context, node, cluster_version));
-            self.supported_since = self.supported_since.filter(|_| are_upgraded);
             return None;
         }
         let since = *self.supported_since.get_or_insert(now);
