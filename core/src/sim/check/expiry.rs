@@ -9,6 +9,7 @@ use super::checker::Checker;
 use super::clocks::RIGHT_WITHIN;
 use super::exemption::Exemption;
 use super::invariant::Invariant;
+use super::responses::quorum_region;
 use super::verdict::Violation;
 use crate::causality::{Content, Dot, SiblingSet, Version};
 use crate::hash::Position;
@@ -112,16 +113,17 @@ impl Checker {
         // If the clocks of most owners are ahead, they may already have dropped the value. Such an owner counts as
         // having lost it.
         let owners = cluster.owners_of(open.call.key());
-        let region_of = |host: &HostIndex| cluster.region_of(cluster.host_name(*host));
-        let local = || owners.iter().filter(|owner| region_of(owner) == region_of(&coordinator));
+        let is_local =
+            |host: &HostIndex| Some(cluster.region_of(cluster.host_name(*host))) == quorum_region(cluster, open);
+        let local = || (0..cluster.hosts.len()).filter(is_local);
         let is_passed = |dot: Dot, deadline: WallTime| {
             let written = self.oracle.minted_at(open.call.key(), dot).unwrap_or(Time::ZERO);
             let has_passed = |host: HostIndex| self.latest_since(cluster, host, written) >= deadline;
             let ahead = owners.iter().filter(|owner| has_passed(**owner)).count();
-            let ahead_locally = local().filter(|owner| has_passed(**owner)).count();
+            let ahead_locally = local().filter(|host| has_passed(*host)).count();
             2 * ahead > owners.len()
-                // A read needs only the owners in its region.
-                || (ahead_locally > 1 && 2 * ahead_locally > local().count())
+                // Most clocks are ahead in the only region that the read needs.
+                || (ahead > 1 && 2 * ahead_locally > local().count())
                 // The only owner of that time dropped it, and the others have pulled it without its value.
                 || (written <= self.clocks.alone_until && deadline <= self.clocks.latest_alone)
                 // It has really expired, and was dropped before an owner with a slow clock could pull it.
