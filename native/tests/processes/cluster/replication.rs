@@ -15,13 +15,12 @@ use crate::support::{Cluster, Node, TIMEOUT, eventually, wait_until};
 const CLIENTS: usize = 3;
 const KEYS_PER_CLIENT: usize = 20;
 
-/// What strict reads of a key with a single writer may return.
-#[derive(Clone, Default)]
-struct Expected {
-    /// The last acknowledged value; `None` after a delete.
-    value: Option<u64>,
-    /// The values of failed writes, which may surface at any time.
-    in_doubt: BTreeSet<u64>,
+/// A key with a single writer.
+#[derive(Clone)]
+struct Register {
+    key: String,
+    /// What strict reads may return, where `None` is absence: the last acknowledged write, and a failed one after it.
+    allowed: BTreeSet<Option<u64>>,
 }
 
 /// A client that writes, deletes and verifies its own keys with strict quorums, through all nodes in turn.
@@ -29,60 +28,76 @@ struct Client {
     name: usize,
     ports: Vec<u16>,
     requests: u64,
-    keys: Vec<Expected>,
+    registers: Vec<Register>,
+    /// The keys with a failed write. It may still take effect, and would then replace any later write.
+    in_doubt: Vec<Register>,
+}
+
+impl Register {
+    fn new(client: usize, number: usize) -> Self {
+        Self { key: format!("{client}:{number:02}"), allowed: [None].into() }
+    }
 }
 
 impl Client {
     /// Sends a request for a key. A write's value is the number of the request.
-    fn send(&mut self, method: &str, key: usize) -> Option<Response> {
+    fn send(&mut self, method: &str, key: &str) -> Option<Response> {
         self.requests += 1;
         let port = self.ports[usize::try_from(self.requests).expect("few") % self.ports.len()];
-        let path = format!("/api/v1/data/{}:{key:02}?sloppy=false&timeout_ms=1000", self.name);
+        let path = format!("/api/v1/data/{key}?sloppy=false&timeout_ms=1000");
         let body = if method == "PUT" { json!({ "value": self.requests }).to_string() } else { String::new() };
         let response = http::send(port, method, &path, &[("Content-Type", "application/json")], body.as_bytes()).ok();
         response.filter(|response| response.status < 500 && response.status != 429)
     }
 
-    fn verify(&mut self, key: usize) {
+    fn verify(&mut self, Register { key, allowed }: &Register) {
         let response = eventually("a read succeeds", TIMEOUT, || self.send("GET", key));
-        let (body, Expected { value, in_doubt }) = (response.json(), &self.keys[key]);
+        let body = response.json();
         let versions = body["siblings"].as_array().map_or_else(|| vec![&body], |siblings| siblings.iter().collect());
-        let found: BTreeSet<u64> = versions.into_iter().filter_map(|version| version["value"].as_u64()).collect();
-        assert!(
-            [200, 404].contains(&response.status) && found.difference(in_doubt).eq(value),
-            "expected {value:?}: {body}"
-        );
+        let found: Vec<_> = versions.into_iter().map(|version| version["value"].as_u64()).collect();
+        let is_allowed = !found.is_empty() && found.iter().all(|value| allowed.contains(value));
+        assert!([200, 404].contains(&response.status) && is_allowed, "expected {allowed:?} in {key}: {body}");
     }
 
-    fn change(&mut self, key: usize, method: &str) {
-        let response = eventually("a write succeeds", TIMEOUT, || {
-            let response = self.send(method, key);
-            self.keys[key].in_doubt.extend(response.is_none().then_some(self.requests));
-            response
-        });
-        assert!(response.status == 200 || (method, response.status) == ("DELETE", 404), "{response:?}");
-        self.keys[key].value = (method == "PUT").then_some(self.requests);
+    /// Writes a key between two reads. If the write fails, a new key takes its place.
+    fn change(&mut self, index: usize, method: &str) {
+        let mut register = self.registers[index].clone();
+        self.verify(&register);
+        let response = self.send(method, &register.key);
+        if let Some(response) = &response {
+            assert!(response.status == 200 || (method, response.status) == ("DELETE", 404), "{response:?}");
+            register.allowed.clear();
+        }
+        register.allowed.insert((method == "PUT").then_some(self.requests));
+        self.verify(&register);
+        if response.is_none() {
+            let next = Register::new(self.name, KEYS_PER_CLIENT + self.in_doubt.len());
+            self.in_doubt.push(std::mem::replace(&mut register, next));
+        }
+        self.registers[index] = register;
     }
 }
 
 #[derive(Default)]
 struct Progress {
+    /// The number of acknowledged writes.
     rounds: AtomicUsize,
     is_stopped: AtomicBool,
 }
 
 fn spawn_client(name: usize, nodes: &[Node], progress: Arc<Progress>) -> JoinHandle<()> {
     let ports = nodes.iter().map(|node| node.port).collect();
-    let mut client = Client { name, ports, requests: 0, keys: vec![Expected::default(); KEYS_PER_CLIENT] };
+    let registers = (0..KEYS_PER_CLIENT).map(|number| Register::new(name, number)).collect();
+    let mut client = Client { name, ports, requests: 0, registers, in_doubt: Vec::new() };
     thread::spawn(move || {
         for round in (0..).take_while(|_| !progress.is_stopped.load(SeqCst)) {
-            let key = round % KEYS_PER_CLIENT;
-            client.verify(key);
-            client.change(key, if round % 3 == 0 { "DELETE" } else { "PUT" });
-            client.verify(key);
-            progress.rounds.fetch_add(1, SeqCst);
+            let failures = client.in_doubt.len();
+            client.change(round % KEYS_PER_CLIENT, if round % 3 == 0 { "DELETE" } else { "PUT" });
+            progress.rounds.fetch_add(usize::from(client.in_doubt.len() == failures), SeqCst);
         }
-        (0..KEYS_PER_CLIENT).for_each(|key| client.verify(key));
+        for register in [client.registers.clone(), client.in_doubt.clone()].concat() {
+            client.verify(&register);
+        }
     })
 }
 
