@@ -42,7 +42,7 @@ impl Checker {
         }
         let mark = match &event.kind {
             EventKind::Minted { key, dot, replaces, request } => {
-                request.iter().for_each(|request| self.crdts.mint(key, *request, replaces));
+                request.iter().for_each(|request| self.crdts.mint(key, *request, *dot, replaces));
                 let found = self.oracle.mint(cluster.now, key, *dot, replaces, *request);
                 self.report(found);
                 None

@@ -75,8 +75,8 @@ struct Write {
     context: Option<Arc<Shown>>,
     /// True if a replica rejected a dot of the key meanwhile, so that others may have seen it under an earlier dot.
     may_have_two_dots: bool,
-    /// What any coordinator has replaced under its idempotency key. The response shows that of only one.
-    replaced_by_attempts: VersionVector,
+    /// Each dot that was minted under its idempotency key, with what it replaced. The response shows only one.
+    attempts: Vec<(Dot, VersionVector)>,
     acknowledgement: Option<Acknowledgement>,
 }
 
@@ -182,6 +182,13 @@ impl Write {
             .filter(|own| is_before(own.strict_order) && do_quorums_meet(own.region, reading.region))
     }
 
+    /// Returns the dots of its attempts that replaced other versions than the one with `dot`, and so stay siblings.
+    fn separate_attempts(&self, dot: Dot) -> impl Iterator<Item = Dot> {
+        let own = self.attempts.iter().find(|(minted, _)| *minted == dot).map(|(_, replaced)| replaced);
+        let separate = self.attempts.iter().filter(move |(_, replaced)| own.is_some_and(|own| own != replaced));
+        separate.map(|(dot, _)| *dot)
+    }
+
     fn is_among(&self, dots: &VersionVector) -> bool {
         self.acknowledgement.as_ref().is_some_and(|acknowledged| dots.covers(acknowledged.dot))
     }
@@ -247,8 +254,8 @@ impl CrdtHistories {
                 history.writes.values().any(|earlier| Arc::ptr_eq(&earlier.call, call) && earlier.may_have_two_dots);
             let (items, call) = (items_of(call), call.clone());
             history.items.extend(items.iter().cloned());
-            let (replaced_by_attempts, acknowledgement) = (VersionVector::new(), None);
-            let write = Write { call, began, items, context, may_have_two_dots, replaced_by_attempts, acknowledgement };
+            let (attempts, acknowledgement) = (Vec::new(), None);
+            let write = Write { call, began, items, context, may_have_two_dots, attempts, acknowledgement };
             history.writes.insert(token, Arc::new(write));
         }
         true
@@ -267,10 +274,10 @@ impl CrdtHistories {
     }
 
     /// Records that a coordinator has minted a dot for a write with an idempotency key.
-    pub(super) fn mint(&mut self, key: &Key, request: RequestKey, replaces: &VersionVector) {
+    pub(super) fn mint(&mut self, key: &Key, request: RequestKey, dot: Dot, replaces: &VersionVector) {
         let writes = self.0.get_mut(key).into_iter().flat_map(|history| history.writes.values_mut());
         let attempts = writes.filter(|write| write.call.options.request_key == Some(request));
-        attempts.for_each(|write| _ = Arc::make_mut(write).replaced_by_attempts.merge(replaces));
+        attempts.for_each(|write| Arc::make_mut(write).attempts.push((dot, replaces.clone())));
     }
 
     /// Records what the context of a response covers: all values of a read, the CRDT of a change, or a put's own value.

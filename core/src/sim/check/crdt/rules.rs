@@ -14,13 +14,14 @@ use crate::sim::world::true_wall;
 use crate::time::Time;
 
 /// The exemptions, in the order in which they are tried. Each only adds to what a read may return.
-const EXEMPTIONS: [Exemption; 6] = [
+const EXEMPTIONS: [Exemption; 7] = [
     Exemption::UnknownOutcome,
     Exemption::LastWriterWins,
     Exemption::LateTtlChange,
     Exemption::ClockSkew,
     Exemption::SecondDot,
     Exemption::Retry,
+    Exemption::LateDuplicate,
 ];
 
 /// Returns the invariant that is violated if a read shows an item so many times. If an exemption prevents that, it is
@@ -103,7 +104,8 @@ impl<'a> History<'a> {
             is_lww || other.context.as_ref().is_none_or(|shown| shown.get(item).is_some_and(|times| *times > 0));
         let may_have_seen =
             other.acknowledgement.as_ref().zip(write.acknowledgement.as_ref()).is_none_or(|(theirs, own)| {
-                let is_seen_by_attempt = self.allows(Exemption::Retry) && other.replaced_by_attempts.covers(own.dot);
+                let is_seen_by_attempt = self.allows(Exemption::Retry)
+                    && other.attempts.iter().any(|(_, replaced)| replaced.covers(own.dot));
                 theirs.at >= own.written_after && (is_ambiguous || theirs.seen.covers(own.dot) || is_seen_by_attempt)
             });
         other.removes(item) && is_covered && may_have_seen
@@ -116,8 +118,22 @@ impl<'a> History<'a> {
         self.allows(Exemption::ClockSkew) && self.may_expire(write, item, is_between)
     }
 
+    /// Returns true if another attempt of a put may be left beside another value, since no write has replaced it.
+    fn may_survive_as_duplicate(&self, write: &'a Write, dot: Dot) -> bool {
+        let is_replaced = |dot: Dot| {
+            self.others(write)
+                .filter_map(|other| other.reflected(self.reading))
+                .any(|theirs| theirs.replaced.covers(dot))
+        };
+        self.allows(Exemption::LateDuplicate)
+            && write.is_put()
+            && self.others(write).any(|other| !other.items.is_empty())
+            && !write.separate_attempts(dot).all(is_replaced)
+    }
+
     fn is_removed(&self, write: &'a Write, item: &Item) -> bool {
-        let Some(own) = &write.acknowledgement else { return false };
+        let own = write.acknowledgement.as_ref();
+        let Some(own) = own.filter(|own| !self.may_survive_as_duplicate(write, own.dot)) else { return false };
         let dots = (0..write.entries().max(1)).map(|index| Dot { counter: own.dot.counter + index, ..own.dot });
         let is_increment = matches!(item, Item::Increment(_));
         let is_named = |removal: &Write| removal.change().is_some_and(|change| !change.replace);
