@@ -257,9 +257,7 @@ fn repair(data_dir: &Path) -> ExitCode {
 }
 
 fn serve_node(arguments: ServeArguments) -> ExitCode {
-    let mut builder = tokio::runtime::Builder::new_multi_thread();
-    // Stalled reads can occupy 64 threads for each shard, and a connection thread that blocks needs one more.
-    builder.max_blocking_threads(8_192);
+    let mut builder = crate::server::process::blocking::runtime_builder();
     builder.thread_name("io-worker").on_thread_park(crate::server::process::yielding::yield_if_quick);
     let runtime = match builder.worker_threads(config::connection_threads()).enable_all().build() {
         Ok(runtime) => runtime,
