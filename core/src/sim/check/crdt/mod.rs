@@ -182,11 +182,13 @@ impl Write {
             .filter(|own| is_before(own.strict_order) && do_quorums_meet(own.region, reading.region))
     }
 
-    /// Returns the dots of its attempts that replaced other versions than the one with `dot`, and so stay siblings.
+    /// Returns the dots of its attempts that did not see the one with `dot` and replaced other versions. They stay
+    /// siblings of it.
     fn separate_attempts(&self, dot: Dot) -> impl Iterator<Item = Dot> {
         let own = self.attempts.iter().find(|(minted, _)| *minted == dot).map(|(_, replaced)| replaced);
-        let separate = self.attempts.iter().filter(move |(_, replaced)| own.is_some_and(|own| own != replaced));
-        separate.map(|(dot, _)| *dot)
+        let is_separate =
+            move |replaced: &VersionVector| !replaced.covers(dot) && own.is_some_and(|own| own != replaced);
+        self.attempts.iter().filter(move |(_, replaced)| is_separate(replaced)).map(|(dot, _)| *dot)
     }
 
     fn is_among(&self, dots: &VersionVector) -> bool {

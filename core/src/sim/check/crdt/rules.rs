@@ -125,9 +125,12 @@ impl<'a> History<'a> {
                 .filter_map(|other| other.reflected(self.reading))
                 .any(|theirs| theirs.replaced.covers(dot))
         };
+        let is_later_value = |other: &Write| {
+            !other.items.is_empty() && !write.attempts.iter().any(|(_, replaced)| other.is_among(replaced))
+        };
         self.allows(Exemption::LateDuplicate)
             && write.is_put()
-            && self.others(write).any(|other| !other.items.is_empty())
+            && self.others(write).any(is_later_value)
             && !write.separate_attempts(dot).all(is_replaced)
     }
 
