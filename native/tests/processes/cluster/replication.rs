@@ -1,6 +1,7 @@
 //! Changes of N, R and W on real nodes.
 
 use std::collections::BTreeSet;
+use std::io::ErrorKind;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering::SeqCst};
 use std::thread::{self, JoinHandle};
@@ -40,14 +41,21 @@ impl Register {
 }
 
 impl Client {
-    /// Sends a request for a key. A write's value is the number of the request.
+    /// Sends a request for a key until one may have had an effect. Returns `None` if its outcome is unknown. A write's
+    /// value is the number of the request.
     fn send(&mut self, method: &str, key: &str) -> Option<Response> {
-        self.requests += 1;
-        let port = self.ports[usize::try_from(self.requests).expect("few") % self.ports.len()];
         let path = format!("/api/v1/data/{key}?sloppy=false&timeout_ms=1000");
-        let body = if method == "PUT" { json!({ "value": self.requests }).to_string() } else { String::new() };
-        let response = http::send(port, method, &path, &[("Content-Type", "application/json")], body.as_bytes()).ok();
-        response.filter(|response| response.status < 500 && response.status != 429)
+        eventually("a request is accepted", TIMEOUT, || {
+            self.requests += 1;
+            let port = self.ports[usize::try_from(self.requests).expect("few") % self.ports.len()];
+            let body = if method == "PUT" { json!({ "value": self.requests }).to_string() } else { String::new() };
+            match http::send(port, method, &path, &[("Content-Type", "application/json")], body.as_bytes()) {
+                Ok(response) if response.status < 500 && response.status != 429 => Some(Some(response)),
+                Ok(response) if response.json()["error"]["may_have_taken_effect"] == false => None,
+                Err(error) if error.kind() == ErrorKind::ConnectionRefused => None,
+                Ok(_) | Err(_) => Some(None),
+            }
+        })
     }
 
     fn verify(&mut self, Register { key, allowed }: &Register) {
@@ -94,6 +102,9 @@ fn spawn_client(name: usize, nodes: &[Node], progress: Arc<Progress>) -> JoinHan
             let failures = client.in_doubt.len();
             client.change(round % KEYS_PER_CLIENT, if round % 3 == 0 { "DELETE" } else { "PUT" });
             progress.rounds.fetch_add(usize::from(client.in_doubt.len() == failures), SeqCst);
+            if let Some(index) = round.checked_rem(failures) {
+                client.verify(&client.in_doubt[index].clone());
+            }
         }
         for register in [client.registers.clone(), client.in_doubt.clone()].concat() {
             client.verify(&register);
