@@ -88,8 +88,7 @@ impl Client {
 
 #[derive(Default)]
 struct Progress {
-    /// The number of acknowledged writes.
-    rounds: AtomicUsize,
+    acknowledged_writes: AtomicUsize,
     is_stopped: AtomicBool,
 }
 
@@ -101,7 +100,7 @@ fn spawn_client(name: usize, nodes: &[Node], progress: Arc<Progress>) -> JoinHan
         for round in (0..).take_while(|_| !progress.is_stopped.load(SeqCst)) {
             let failures = client.in_doubt.len();
             client.change(round % KEYS_PER_CLIENT, if round % 3 == 0 { "DELETE" } else { "PUT" });
-            progress.rounds.fetch_add(usize::from(client.in_doubt.len() == failures), SeqCst);
+            progress.acknowledged_writes.fetch_add(usize::from(client.in_doubt.len() == failures), SeqCst);
             if let Some(index) = round.checked_rem(failures) {
                 client.verify(&client.in_doubt[index].clone());
             }
@@ -131,10 +130,10 @@ fn five_nodes_change_their_quorums_under_load_and_survive_a_kill_during_each_cha
     let (mut cluster, progress) = (Cluster::settled(5), Arc::new(Progress::default()));
     let clients: Vec<_> = (0..CLIENTS).map(|name| spawn_client(name, &cluster.nodes, progress.clone())).collect();
     let wait_for_load = || {
-        let wanted = progress.rounds.load(SeqCst) + CLIENTS * KEYS_PER_CLIENT;
+        let wanted = progress.acknowledged_writes.load(SeqCst) + CLIENTS * KEYS_PER_CLIENT;
         wait_until("the clients make progress", || {
             assert!(!clients.iter().any(JoinHandle::is_finished), "a client has failed");
-            progress.rounds.load(SeqCst) >= wanted
+            progress.acknowledged_writes.load(SeqCst) >= wanted
         });
     };
     for (wanted, victim) in [[5, 3, 3], [3, 1, 3], [3, 2, 2]].into_iter().zip(1..) {
