@@ -21,8 +21,9 @@ fn every_short_history_reads_as_in_the_model() {
 
 #[test]
 fn long_histories_read_as_in_the_model() {
-    // In the last one, a delete replaces a reset of the counter that its coordinator has not received.
-    for seed in (0..200).chain([8_005_200_000_143]) {
+    let delete_replaces_an_unreceived_reset = 8_005_200_000_143;
+    let owners_connect_just_after_a_clock_poll = 5_300_005_417;
+    for seed in (0..200).chain([delete_replaces_an_unreceived_reset, owners_connect_just_after_a_clock_poll]) {
         assert_eq!(model::check_random(seed, Config::default()), Ok(()), "seed {seed}");
     }
 }

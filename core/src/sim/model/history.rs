@@ -27,6 +27,8 @@ pub(super) enum Operation {
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Step {
     WaitUntil(u64),
+    /// The owners are connected for a second. A write with a TTL would otherwise wait for their next clock poll.
+    CompareClocks,
     /// A node receives the replica that the write with this number has left.
     Deliver(u8, usize),
     Read(u8),
@@ -89,6 +91,12 @@ impl History {
         self.steps.push(step);
         match step {
             Step::WaitUntil(time) => self.owners.now = time,
+            Step::CompareClocks => {
+                self.owners.connect(true);
+                self.owners.now += 1_000;
+                self.owners.connect(true);
+                self.owners.connect(false);
+            }
             Step::Crash(node) => self.owners.crash_and_restart(node),
             Step::Deliver(node, write) => {
                 self.owners.deliver(node, self.writes[write].0.clone());

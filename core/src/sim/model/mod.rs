@@ -135,8 +135,7 @@ fn check_history(seed: u64, config: Config, has_regions: bool) -> Result<(), Str
                 change @ Operation::Change(..) => change,
             };
         if is_connected {
-            // The owners compare their clocks first.
-            history.apply(Step::WaitUntil(history.now() + 1_000))?;
+            history.apply(Step::CompareClocks)?;
         }
         history.apply(if is_connected {
             Step::WriteConnected(node, operation)
