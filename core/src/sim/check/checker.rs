@@ -17,8 +17,9 @@ use super::rejections::Rejections;
 use super::replications::Replications;
 use super::sessions::Sessions;
 use super::verdict::{CoverageMark, Fault, Tally, Violation};
+use crate::causality::Dot;
 use crate::config::Replication;
-use crate::id::{ActorId, NodeId};
+use crate::id::{ActorId, Key, NodeId};
 use crate::layout::{LayoutId, RegionId};
 use crate::time::{Time, WallTime};
 
@@ -42,6 +43,8 @@ pub(crate) struct Checker {
     pub(super) replications: Replications,
     /// The time at which the rebalancing that added each region was seen complete.
     pub(super) region_added: BTreeMap<RegionId, Time>,
+    /// The later writes of coordinators that had not learnt of that region.
+    pub(super) minted_without_region: BTreeSet<(RegionId, Key, Dot)>,
     /// The ids of all observed layouts.
     pub(super) layouts: BTreeSet<LayoutId>,
     /// The latest wall-clock time that the clocks of all owners have reached.
@@ -73,6 +76,7 @@ impl Checker {
             sessions: watched.then(Box::default),
             replications: Replications::new(replication),
             region_added: BTreeMap::new(),
+            minted_without_region: BTreeSet::new(),
             layouts: BTreeSet::new(),
             passed: WallTime::default(),
             clocks: ClockHistory::default(),

@@ -35,6 +35,13 @@ impl Checker {
         }
     }
 
+    /// Records the regions for which a write's coordinator has no outbox, because it was cut off while they were added.
+    pub(super) fn note_unknown_regions(&mut self, host: &Host, key: &Key, dot: Dot) {
+        let Some(layout) = host.control().map(|node| node.rings().layout()) else { return };
+        let unknown = self.region_added.keys().filter(|region| layout.region_name(**region).is_none());
+        self.minted_without_region.extend(unknown.map(|region| (*region, key.clone(), dot)));
+    }
+
     fn undelivered_write(&self, cluster: &Cluster, layout: &Layout) -> Option<String> {
         layout.region_ids().find_map(|region| {
             let hosts = || layout.roles_in(region).filter_map(|(node, _)| cluster.index(node));
@@ -47,6 +54,7 @@ impl Checker {
                 self.oracle.minted_at(key, *dot) > self.region_added.get(&region).copied()
                     && !self.oracle.is_known(key, *dot, |dot| hosts().any(|host| cluster.hosts[host].knows(key, dot)))
                     && !cluster.hosts().any(|host| host.will_send(key, *dot, region))
+                    && !self.minted_without_region.contains(&(region, (*key).clone(), *dot))
             };
             let (key, dot) = self.losses.promised().find(is_missing)?;
             let name = layout.region_name(region)?;
