@@ -78,6 +78,15 @@ async function smaller(page, png) {
 /** The steps that the README shows. */
 const DEMO_STEPS = ["consistent-hashing&step=12", "vector-clocks&step=8", "merkle-trees&step=9", "raft&step=9"];
 
+/**
+ * Runs in the page. A canvas is painted a frame after its step is rendered.
+ * @returns {boolean}
+ */
+function isPainted() {
+  const canvas = document.querySelector("canvas");
+  return canvas.toDataURL() !== canvas.cloneNode().toDataURL();
+}
+
 /** A picture of these steps, two in a row. */
 async function collage(colorScheme) {
   const { page, problems, close } = await open(browser, { viewport: { width: 1120, height: 680 }, colorScheme });
@@ -86,6 +95,7 @@ async function collage(colorScheme) {
     await page.goto("about:blank");
     await page.goto(`${files.address}#demo=${step}`);
     await page.locator('.demo[data-state="still"]').waitFor();
+    await page.waitForFunction(isPainted);
     images.push(`<img src="data:image/png;base64,${(await page.screenshot({ animations: "disabled" })).toString("base64")}">`);
   }
   await page.setViewportSize({ width: 1800, height: 1098 });
