@@ -27,6 +27,8 @@ struct Causes {
     generations: SortedSet<WallTime>,
     /// The writes that may have started another run, because their store had lost a write.
     extra_runs: usize,
+    /// The writes that left a gap after an undecided proposal of their store. The gap outlasts the proposal.
+    gaps: SortedSet<Dot>,
 }
 
 /// The events that may have made keys grow.
@@ -70,18 +72,23 @@ impl Growth {
         let causes = keys.entry(key.clone()).or_default();
         causes.writers.insert((dot.actor, host.boot, causes.collections));
         let own = || causes.writers.iter().filter(|(actor, ..)| *actor == dot.actor);
+        let has_undecided = oracle.has_undecided(key, dot.actor);
         let has_lost_write = host.forgot_writes
             || handed_off.contains(&(host.node.clone(), Position::of(key).slice()))
             || unstored.len() >= UNSTORED_KEYS_MAX
             || unstored.contains(&(dot.actor, key.clone()))
-            || oracle.has_undecided(key, dot.actor);
+            || has_undecided;
         let exemptions = [
             (Exemption::Restart, own().any(|(_, boot, _)| *boot != host.boot)),
             (Exemption::Collected, oracle.is_collected(key)),
             (Exemption::LostWrite, has_lost_write),
         ];
-        let ranges =
-            oracle.check_ranges(now, key, dot, set, own().count()).filter(|_| !excuses.excuse(key, &exemptions));
+        let ranges_max = own().count() + causes.gaps.iter().filter(|gap| gap.actor == dot.actor).count();
+        let ranges = oracle.check_ranges(now, key, dot, set, ranges_max);
+        if has_undecided && ranges.is_some() {
+            causes.gaps.insert(dot);
+        }
+        let ranges = ranges.filter(|_| !excuses.excuse(key, &exemptions));
         // A store that is still pulling builds on the read alone, which may lack its last increment.
         let slice = Position::of(key).slice();
         let is_synced = |version| shard::was_synced_under(host.store_of(slice), dot.actor, slice, version);
