@@ -37,7 +37,7 @@ impl ClockPolls {
     /// one.
     fn check<S: Storage>(&mut self, context: &mut Context<S>) {
         let now = context.effects.now;
-        let interval = match (context.is_clock_unchecked(), context.clocks.is_off(now)) {
+        let interval = match (context.is_clock_unchecked_globally(), context.clocks.is_off(now)) {
             (true, _) => RETRY_INTERVAL,
             (false, true) => OFF_INTERVAL,
             (false, false) => INTERVAL,
@@ -90,7 +90,7 @@ impl ClockPolls {
         let took = self.polls.iter().find(|(pending_id, _)| *pending_id == request).map(|(_, at)| now.since(*at));
         match took.filter(|took| *took <= ROUND_TRIP_MAX) {
             Some(took) => {
-                if context.is_clock_unchecked() {
+                if context.is_clock_unchecked_globally() {
                     context.queue_task(Task::ClockReported);
                 }
                 context.clocks.note(from.clone(), now, wall.after(took / 2));

@@ -8,7 +8,7 @@ use core::mem;
 use core::time::Duration;
 
 use super::coordination::{Coordination, Stage};
-use super::quorum::KeyRouting;
+use super::quorum::{KeyRouting, Reach};
 use super::retry;
 use super::shared_state::SharedState;
 use crate::causality::SiblingSet;
@@ -47,7 +47,7 @@ impl<S: Storage> Coordinator<'_, S> {
     /// Starts the request. A TTL is first converted to an expiry time, once the local clock has been checked.
     pub(super) fn begin(&mut self) {
         if self.operation.request.ttl().is_some() {
-            if self.context.is_clock_unchecked() {
+            if self.awaits_clock_report() {
                 self.operation.stage = Stage::CheckingClock;
                 return;
             }
@@ -59,6 +59,14 @@ impl<S: Storage> Coordinator<'_, S> {
             self.operation.request.set_expiry(self.context.wall_now());
         }
         self.route();
+    }
+
+    /// A request waits only for the clocks of the regions in which it needs a quorum.
+    fn awaits_clock_report(&self) -> bool {
+        match self.operation.reach {
+            Reach::Local => self.context.is_clock_unchecked(),
+            Reach::AllRegions => self.context.is_clock_unchecked_globally(),
+        }
     }
 
     fn clock_error(&self) -> Option<RequestError> {
@@ -73,7 +81,7 @@ impl<S: Storage> Coordinator<'_, S> {
         if !self.operation.has_unchecked_expiry {
             return true;
         }
-        if self.context.is_clock_unchecked() {
+        if self.awaits_clock_report() {
             return false;
         }
         let Some(error) = self.clock_error() else { return true };

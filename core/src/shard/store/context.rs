@@ -26,6 +26,7 @@ use crate::message::{Envelope, Message, ShardMessage, TombstoneGcMessage};
 use crate::node::{FromShard, NodeEvent, RoutingSnapshot, StartError};
 use crate::planted::{Planted, planted};
 use crate::prefetch::Prefetcher;
+use crate::ring::Ring;
 use crate::shard::clocks::Clocks;
 use crate::shard::flow::Flow;
 use crate::shard::interface::{Output, Start};
@@ -164,10 +165,19 @@ impl<S: Storage> Context<S> {
 
     /// Returns true if other owners of this region are reachable, but too few members have reported their clocks.
     pub(in crate::shard) fn is_clock_unchecked(&self) -> bool {
+        self.is_clock_unchecked_among([self.routing().rings.ring()].into_iter())
+    }
+
+    /// Like [`Self::is_clock_unchecked`], with the owners of all regions.
+    pub(in crate::shard) fn is_clock_unchecked_globally(&self) -> bool {
+        let rings = &self.routing().rings;
+        self.is_clock_unchecked_among(rings.remote_rings().map(|(_, active)| &active.ring).chain([rings.ring()]))
+    }
+
+    fn is_clock_unchecked_among<'a>(&self, rings: impl Iterator<Item = &'a Ring>) -> bool {
         let routing = self.routing();
         let is_reachable = |node: &&NodeId| **node != routing.me && !routing.down.contains(*node);
-        let local = routing.rings.ring().owners().iter().map(|owner| &owner.node);
-        let reachable = local.filter(is_reachable).take(2).count();
+        let reachable = rings.flat_map(Ring::owners).map(|owner| &owner.node).filter(is_reachable).take(2).count();
         planted!(self.bugs(), TrustOwnClock, return false);
         self.clocks.is_unchecked(self.effects.now, reachable)
     }

@@ -13,7 +13,7 @@ use super::responses::quorum_region;
 use super::verdict::Violation;
 use crate::causality::{Content, Dot, SiblingSet, Version};
 use crate::hash::Position;
-use crate::id::{Key, NodeId};
+use crate::id::Key;
 use crate::request::Success;
 use crate::shard;
 use crate::sim::clients::Attempt;
@@ -57,8 +57,8 @@ impl Checker {
             || self.losses.is_beyond(key, dot, has_passed)
     }
 
-    /// Checks that a write with a TTL that several nodes of its region acknowledged did not get its expiry time from
-    /// the only wrong clock.
+    /// Checks that a write with a TTL that several nodes acknowledged did not get its expiry time from the only wrong
+    /// clock.
     pub(super) fn check_ttl_clock(&mut self, cluster: &Cluster, open: &Attempt, success: &Success) {
         let offsets = |host, since| {
             self.clocks.since(host, since, cluster.now).map(|(ms, _)| Duration::from_millis(ms.unsigned_abs()))
@@ -66,9 +66,7 @@ impl Checker {
         let others = (0..cluster.hosts.len()).filter(|host| *host != open.host);
         let is_alone_wrong = offsets(open.host, open.began).all(|off| off > CLEARLY_OFF)
             && others.flat_map(|host| offsets(host, Time::ZERO)).all(|off| off < CLEARLY_OFF / 10);
-        let region_of = |node: &NodeId| cluster.rings().map(|rings| rings.layout().region_id_of(node));
-        let region = region_of(cluster.host_name(open.host));
-        if is_alone_wrong && success.answers.successful.iter().filter(|node| region_of(node) == region).count() > 1 {
+        if is_alone_wrong && success.answers.successful.len() > 1 {
             let detail = format!(
                 "{} set the expiry time of {:?} by a wrong clock",
                 cluster.host_name(open.host),
