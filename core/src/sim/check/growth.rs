@@ -27,7 +27,7 @@ struct Causes {
     generations: SortedSet<WallTime>,
     /// The writes that may have started another run, because their store had lost a write.
     extra_runs: usize,
-    /// The writes that left a gap after an undecided proposal of their store. The gap outlasts the proposal.
+    /// The writes that left a gap by replacing an undecided proposal of their store. The gap outlasts the proposal.
     gaps: SortedSet<Dot>,
 }
 
@@ -72,12 +72,11 @@ impl Growth {
         let causes = keys.entry(key.clone()).or_default();
         causes.writers.insert((dot.actor, host.boot, causes.collections));
         let own = || causes.writers.iter().filter(|(actor, ..)| *actor == dot.actor);
-        let has_undecided = oracle.has_undecided(key, dot.actor);
         let has_lost_write = host.forgot_writes
             || handed_off.contains(&(host.node.clone(), Position::of(key).slice()))
             || unstored.len() >= UNSTORED_KEYS_MAX
             || unstored.contains(&(dot.actor, key.clone()))
-            || has_undecided;
+            || oracle.undecided(key, dot.actor).next().is_some();
         let exemptions = [
             (Exemption::Restart, own().any(|(_, boot, _)| *boot != host.boot)),
             (Exemption::Collected, oracle.is_collected(key)),
@@ -85,7 +84,7 @@ impl Growth {
         ];
         let ranges_max = own().count() + causes.gaps.iter().filter(|gap| gap.actor == dot.actor).count();
         let ranges = oracle.check_ranges(now, key, dot, set, ranges_max);
-        if has_undecided && ranges.is_some() {
+        if ranges.is_some() && oracle.undecided(key, dot.actor).any(|proposed| set.is_covered(proposed)) {
             causes.gaps.insert(dot);
         }
         let ranges = ranges.filter(|_| !excuses.excuse(key, &exemptions));

@@ -5,6 +5,7 @@ use alloc::format;
 use alloc::string::String;
 
 use super::checker::Checker;
+use super::exemption::Exemption;
 use crate::causality::Dot;
 use crate::hash::Position;
 use crate::id::Key;
@@ -38,8 +39,10 @@ impl Checker {
     /// Records the regions for which a write's coordinator has no outbox, because it was cut off while they were added.
     pub(super) fn note_unknown_regions(&mut self, host: &Host, key: &Key, dot: Dot) {
         let Some(layout) = host.control().map(|node| node.rings().layout()) else { return };
-        let unknown = self.region_added.keys().filter(|region| layout.region_name(**region).is_none());
-        self.minted_without_region.extend(unknown.map(|region| (*region, key.clone(), dot)));
+        for region in self.region_added.keys().filter(|region| layout.region_name(**region).is_none()) {
+            self.minted_without_region.insert((*region, key.clone(), dot));
+            self.excuses.note(Exemption::UnknownRegion, key);
+        }
     }
 
     fn undelivered_write(&self, cluster: &Cluster, layout: &Layout) -> Option<String> {
@@ -54,7 +57,8 @@ impl Checker {
                 self.oracle.minted_at(key, *dot) > self.region_added.get(&region).copied()
                     && !self.oracle.is_known(key, *dot, |dot| hosts().any(|host| cluster.hosts[host].knows(key, dot)))
                     && !cluster.hosts().any(|host| host.will_send(key, *dot, region))
-                    && !self.minted_without_region.contains(&(region, (*key).clone(), *dot))
+                    && (self.oracle.is_strict(key, *dot)
+                        || !self.minted_without_region.contains(&(region, (*key).clone(), *dot)))
             };
             let (key, dot) = self.losses.promised().find(is_missing)?;
             let name = layout.region_name(region)?;

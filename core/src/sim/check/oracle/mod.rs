@@ -210,10 +210,11 @@ impl Oracle {
         found
     }
 
-    /// Returns true if an actor has proposed a write of the key that it has not stored.
-    pub(super) fn has_undecided(&self, key: &Key, actor: ActorId) -> bool {
+    /// Yields the writes of the key that an actor has proposed and not stored.
+    pub(super) fn undecided(&self, key: &Key, actor: ActorId) -> impl Iterator<Item = Dot> {
         let place = |counter| (Position::of(key).slice(), Dot { actor, counter });
-        self.undecided.range(place(0)..=place(u64::MAX)).any(|(_, (proposed, _))| proposed == key)
+        let of_actor = self.undecided.range(place(0)..=place(u64::MAX));
+        of_actor.filter(move |(_, (proposed, _))| proposed == key).map(|((_, dot), _)| *dot)
     }
 
     /// Records that a client sends a write without an idempotency key, at most `times` times.
@@ -244,6 +245,13 @@ impl Oracle {
         self.keys.get(key).is_some_and(|history| history.acknowledged.iter().any(|write| write.dot == dot))
     }
 
+    /// Returns true if a write quorum of owners has acknowledged this write.
+    pub(super) fn is_strict(&self, key: &Key, dot: Dot) -> bool {
+        self.keys
+            .get(key)
+            .is_some_and(|history| history.acknowledged.iter().any(|write| write.dot == dot && write.strict))
+    }
+
     /// Returns true if a reader may have got `held` through an unacknowledged write that `stored` has never seen. A
     /// reader is not shown the tombstones of an absent key.
     pub(super) fn has_lost_unacknowledged(&self, key: &Key, held: &SiblingSet, stored: &SiblingSet) -> bool {
@@ -258,11 +266,10 @@ impl Oracle {
     /// Returns true if `held` is behind `stored` only by writes that no strict quorum has acknowledged.
     pub(super) fn lacks_only_sloppy_writes(&self, key: &Key, held: &SiblingSet, stored: &SiblingSet) -> bool {
         let Some(history) = self.keys.get(key) else { return false };
-        let is_strict = |dot: Dot| history.acknowledged.iter().any(|write| write.dot == dot && write.strict);
         let is_stored =
             |dot: &Dot| if stored.is_empty() { history.may_be_deletion(*dot) } else { stored.contains(*dot) };
         let missed = || history.minted.keys().copied().filter(is_stored).filter(|dot| !held.context().covers(*dot));
-        missed().next().is_some() && !missed().any(is_strict)
+        missed().next().is_some() && !missed().any(|dot| self.is_strict(key, dot))
     }
 
     fn is_past_of_acknowledged(&self, key: &Key, history: &History, dot: Dot) -> bool {
