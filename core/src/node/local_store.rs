@@ -17,7 +17,7 @@
 //! - A copy taken after the last tick that any member received.
 //! - A copy taken before any other node joined, until a member contacts it.
 //! - A copy whose newer identity is remembered only by members that are considered dead or do not respond within
-//!   [`CONFIRM_TIMEOUT`].
+//!   [`CONFIRM_TIMEOUT`]. A member that knows that identity only from a layout detects only the actor that it replaced.
 //! - A restore of the whole cluster from copies taken at the same time. Contexts that clients obtained since then cover
 //!   dots that will be reissued. After such a restore, clients must read before they write.
 //!
@@ -202,7 +202,7 @@ impl LocalStore {
         }
         if self.check.tick_due <= now {
             self.check.tick_due = now + TICK_INTERVAL;
-            if self.check.confirmed && self.check.ticking.is_none() && history.layout().len() > 1 {
+            if self.check.confirmed && self.check.ticking.is_none() && !witnesses(&me.node, history).is_empty() {
                 self.ticks = self.ticks.saturating_add(1).min(TICKS_MAX);
                 // A failure is recorded in the trace, and the next tick retries.
                 self.check.ticking = context.apply(self.row(me)).ok();

@@ -35,10 +35,10 @@ impl PeerStores {
         self.by_node.iter().flat_map(|(node, known)| known.actors().map(move |actor| (actor, node.clone())))
     }
 
-    /// Returns whether a member's store differs from `store` and is not known to precede it. Member records may be
+    /// Returns whether a member's store differs from `store` and cannot be an earlier one. Member records may be
     /// older than the layout.
     pub(super) fn has_newer_store(&self, member: &Member, store: ActorId) -> bool {
-        let is_old = |known: &StoreIdentities| known.is_before(member.actor, store);
+        let is_old = |known: &StoreIdentities| known.may_precede(member.actor, store);
         member.actor != store && !self.by_node.get(&member.node).is_some_and(is_old)
     }
 
@@ -79,12 +79,16 @@ impl PeerStores {
         if !layout.is_owner(&from) && membership.member(&from).is_none() {
             return context.reject(from, "a store identity check from a non-member");
         }
+        let listed = membership.member(&from).map(|listed| &listed.member).filter(|member| member.actor == actor);
+        if let Some(member) = listed.filter(|_| self.is_only_named(layout, &from, actor)) {
+            // This node crashed after it saved the member list, but before it saved the identity.
+            self.record(context, membership, layout, member);
+        }
         let before = self.by_node.get(&from).cloned().unwrap_or_default();
         let mut known = before.clone();
         let verdict = known.check(reported);
         let is_new = before.latest().is_some() && !before.knows(actor) && verdict == IdentityVerdict::Confirmed;
-        let is_listed = membership.member(&from).is_some_and(|listed| listed.member.actor == actor);
-        if !is_listed && (is_new || self.is_only_named(layout, &from, actor)) {
+        if listed.is_none() && (is_new || self.is_only_named(layout, &from, actor)) {
             // Only the member list gives the order of a node's actors: it may still deliver an earlier one, or this
             // message may be late. A running store will retry.
             return;

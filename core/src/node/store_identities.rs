@@ -15,7 +15,7 @@ const ACTORS_REMEMBERED: usize = 8;
 pub(super) struct StoreIdentity {
     pub(super) actor: ActorId,
     pub(super) boot: u64,
-    /// The process. `None` if the identity is known only through gossip.
+    /// The process. `None` if the store has not reported this identity itself, or must do so again.
     pub(super) nonce: Option<u64>,
     pub(super) tick: u64,
 }
@@ -64,38 +64,54 @@ impl StoreIdentities {
             }
             Some(_) => false,
             None => {
-                self.push(StoreIdentity { actor, boot, nonce: None, tick: 0 });
+                self.insert(self.0.len(), StoreIdentity { actor, boot, nonce: None, tick: 0 });
                 true
             }
         }
     }
 
     /// Records that the store `old` preceded `new`. Returns true if that is new.
+    ///
+    /// Layouts and the member list overtake each other, so the actors that the list has delivered after `old` may be
+    /// older or newer than `new`. They stay last, so that a running store is not called stale, but must report again
+    /// before they count as newer ([`Self::may_precede`]).
     pub(super) fn note_order(&mut self, old: ActorId, new: ActorId) -> bool {
+        let named = |actor| StoreIdentity { actor, boot: 0, nonce: None, tick: 0 };
         let inserts = !self.knows(old) && self.0.len() < ACTORS_REMEMBERED;
         if inserts {
-            self.0.insert(0, StoreIdentity { actor: old, boot: 0, nonce: None, tick: 0 });
+            self.0.insert(0, named(old));
         }
-        self.record(new, 0) || inserts
+        if self.knows(new) {
+            return inserts;
+        }
+        let after_old = self.place(old).map_or(0, |place| place + 1);
+        self.0[after_old..].iter_mut().for_each(|unordered| unordered.nonce = None);
+        self.insert(after_old, named(new));
+        true
     }
 
-    /// Returns whether `store` is known to precede `other`.
-    pub(super) fn is_before(&self, store: ActorId, other: ActorId) -> bool {
-        let place = |actor| self.0.iter().position(|identity| identity.actor == actor);
-        place(store).zip(place(other)).is_some_and(|(store, other)| store < other)
+    /// Returns whether `store` precedes `other`, or might: `other` is known only from a layout, and `store` has not
+    /// reported since.
+    pub(super) fn may_precede(&self, store: ActorId, other: ActorId) -> bool {
+        let is_before = self.place(store).zip(self.place(other)).is_some_and(|(store, other)| store < other);
+        is_before || self.lacks_boot(other) && !self.is_confirmed(store)
+    }
+
+    fn place(&self, actor: ActorId) -> Option<usize> {
+        self.0.iter().position(|identity| identity.actor == actor)
     }
 
     /// Checks a reported store identity. If it is confirmed, records its boot number and tick.
     pub(super) fn check(&mut self, reported: StoreIdentity) -> IdentityVerdict {
         let newest = self.newest_boot();
         let stale = IdentityVerdict::Stale { boot: newest.unwrap_or(0) };
-        let Some(place) = self.0.iter().position(|identity| identity.actor == reported.actor) else {
+        let Some(place) = self.place(reported.actor) else {
             // An unknown actor is new if its store was just created, or minted it with the next boot number. With an
             // older boot number, it is an actor that this node has forgotten.
             if reported.boot > 1 && newest.is_some_and(|newest| reported.boot <= newest) {
                 return stale;
             }
-            self.push(reported);
+            self.insert(self.0.len(), reported);
             return IdentityVerdict::Confirmed;
         };
         if place + 1 < self.0.len() {
@@ -115,14 +131,16 @@ impl StoreIdentities {
         IdentityVerdict::Confirmed
     }
 
-    fn push(&mut self, identity: StoreIdentity) {
+    /// Inserts an identity, and forgets the oldest other one if there are too many.
+    fn insert(&mut self, mut place: usize, identity: StoreIdentity) {
         if self.0.len() == ACTORS_REMEMBERED {
             // Keep the identity with the highest boot number, because it is needed to recognise stale ones.
             let newest = self.newest_boot();
-            let oldest = self.0.iter().position(|identity| Some(identity.boot) < newest);
-            self.0.remove(oldest.unwrap_or(0));
+            let oldest = self.0.iter().position(|identity| Some(identity.boot) < newest).unwrap_or(0);
+            self.0.remove(oldest);
+            place -= usize::from(oldest < place);
         }
-        self.0.push(identity);
+        self.0.insert(place, identity);
     }
 }
 
@@ -182,9 +200,34 @@ mod tests {
             let mut known = StoreIdentities::default();
             reported.iter().for_each(|actor| _ = known.record(*actor, 1));
             known.note_order(old, new);
-            assert!(known.is_before(old, new) && !known.is_before(new, old), "{reported:?}");
+            assert!(known.may_precede(old, new) && known.place(old) < known.place(new), "{reported:?}");
             assert!(!known.note_order(old, new), "{reported:?}");
-            assert!(!known.is_before(old, ActorId(9)));
+            assert!(!known.may_precede(old, ActorId(9)));
+        }
+    }
+
+    /// Seed 5700004313 of `--strong`: the member list delivered the third actor before a layout named the second.
+    #[test]
+    fn an_actor_of_unknown_order_is_not_stale_and_counts_as_newer_once_it_reports() {
+        let (first, named, listed) = (ActorId(1), ActorId(2), ActorId(3));
+        let list: fn(&mut StoreIdentities) = |known| _ = known.record(ActorId(3), 1);
+        let report: fn(&mut StoreIdentities) = |known| _ = known.check(identity(3, 1, 3, 0));
+        let layout: fn(&mut StoreIdentities) = |known| _ = known.note_order(ActorId(1), ActorId(2));
+        for (name, updates) in [
+            ("the layout first", &[layout, list][..]),
+            ("the member list first", &[list, layout]),
+            ("a report before the layout", &[list, report, layout]),
+        ] {
+            for mut known in [StoreIdentities::default(), StoreIdentities(alloc::vec![identity(1, 1, 1, 0)])] {
+                for update in updates {
+                    update(&mut known);
+                }
+                assert!(known.may_precede(listed, named), "{name}: an old member record must not be readmitted");
+                assert_eq!(known.check(identity(3, 1, 3, 1)), IdentityVerdict::Confirmed, "{name}");
+                assert!(!known.may_precede(listed, named), "{name}: a running store must be readmitted");
+                assert_eq!(known.check(identity(1, 2, 4, 0)), IdentityVerdict::Stale { boot: 1 }, "{name}");
+                assert!(known.may_precede(first, named), "{name}");
+            }
         }
     }
 
@@ -197,5 +240,9 @@ mod tests {
             assert!(known.0.len() <= ACTORS_REMEMBERED);
         }
         assert_eq!(known.check(identity(60, 99, 1, 0)), IdentityVerdict::Stale { boot: 100 });
+        for (old, new) in [(49, 61), (70, 71)] {
+            assert!(known.note_order(ActorId(old), ActorId(new)) && known.lacks_boot(ActorId(new)));
+            assert_eq!(known.0.len(), ACTORS_REMEMBERED);
+        }
     }
 }
