@@ -173,6 +173,11 @@ impl Write {
             .map(|ttl_s| self.began + Duration::from_secs(ttl_s))
     }
 
+    /// Returns the latest time at which its TTL can end, if that is known.
+    fn latest_expiry(&self) -> Option<Time> {
+        Some(self.acknowledgement.as_ref()?.at + Duration::from_secs(self.call.options.ttl_s?))
+    }
+
     /// Returns its acknowledgement if the read must reflect it.
     fn reflected(&self, reading: Reading) -> Option<&Acknowledgement> {
         let is_before =

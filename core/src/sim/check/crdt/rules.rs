@@ -5,7 +5,7 @@ use alloc::vec::Vec;
 use core::ptr;
 use core::time::Duration;
 
-use super::{Item, Reading, Write, changes_expiry};
+use super::{Acknowledgement, Item, Reading, Write, changes_expiry};
 use crate::causality::Dot;
 use crate::change::Edit;
 use crate::sim::Invariant;
@@ -118,6 +118,38 @@ impl<'a> History<'a> {
         self.allows(Exemption::ClockSkew) && self.may_expire(write, item, is_between)
     }
 
+    /// Returns true if an item may have been expired for `removal`, which had missed a concurrent extension of the TTL.
+    /// The item is back once that extension arrives.
+    fn may_return_after(&self, removal: &'a Write, own: &Acknowledgement, write: &Write, item: &Item) -> bool {
+        let may_have_seen = |ttl: &&Write| ttl.acknowledgement.is_none() || ttl.is_among(&own.seen);
+        let is_missed = |change: &Write| !removal.has_seen(change) && !change.has_seen(removal);
+        let mut ttls = self.others(removal).filter(may_have_seen).filter(|ttl| self.may_apply(ttl, write, item));
+        self.allows(Exemption::LateTtlChange)
+            && ttls.any(|ttl| {
+                ttl.earliest_expiry().filter(|expiry| *expiry <= own.at + self.skew()).is_some_and(|expiry| {
+                    self.ttl_changes(ttl).any(|change| is_missed(change) && self.may_extend(change, ttl, expiry))
+                        && !self.overrides(ttl, expiry, write).any(|newer| removal.has_seen(newer))
+                })
+            })
+    }
+
+    /// Returns true if `change` may keep data alive beyond the `expiry` that `ttl` has given it.
+    fn may_extend(&self, change: &Write, ttl: &Write, expiry: Time) -> bool {
+        let ends_sooner = change.latest_expiry().is_some_and(|sooner| sooner + self.skew() <= expiry);
+        !ends_sooner && !self.is_newer(ttl, change) && !self.has_seen_expired(change, ttl)
+    }
+
+    /// Returns true if `write` has certainly found the TTL that `ttl` has set expired.
+    fn has_seen_expired(&self, write: &Write, ttl: &Write) -> bool {
+        let times = ttl.latest_expiry().zip(write.acknowledgement.as_ref());
+        write.has_seen(ttl) && times.is_some_and(|(expiry, own)| expiry + self.skew() <= own.written_after)
+    }
+
+    /// Returns the changes of the key's TTL other than `write`.
+    fn ttl_changes(&self, write: &'a Write) -> impl Iterator<Item = &'a Write> {
+        self.others(write).filter(|other| other.change().is_some() && changes_expiry(&other.call))
+    }
+
     /// Returns true if another attempt of a put may be left beside another value, since no write has replaced it.
     fn may_survive_as_duplicate(&self, write: &'a Write, dot: Dot) -> bool {
         let is_replaced = |dot: Dot| {
@@ -155,6 +187,7 @@ impl<'a> History<'a> {
                 own.dot != theirs.dot && dots.clone().all(|dot| theirs.replaced.covers(dot))
             }
             Some(theirs) if is_named(other) && self.may_outlive_removal(write, item, theirs.at) => false,
+            Some(theirs) if is_named(other) && self.may_return_after(other, theirs, write, item) => false,
             // Combined changes that got new dots all report the same one.
             Some(theirs) => own.dot != theirs.dot && theirs.replaced.covers(own.dot),
             None => false,
@@ -179,28 +212,24 @@ impl<'a> History<'a> {
         if write.is_put() {
             return !ttl.is_put() && !self.is_newer(write, ttl);
         }
-        let times = ttl.acknowledgement.as_ref().zip(ttl.call.options.ttl_s).zip(write.acknowledgement.as_ref());
-        let is_later_generation = write.has_seen(ttl)
-            && times.is_some_and(|((theirs, ttl_s), own)| {
-                theirs.at + Duration::from_secs(ttl_s) + self.skew() <= own.written_after
-            });
-        !is_later_generation && (!ttl.is_put() || matches!(item, Item::Increment(_)))
+        !self.has_seen_expired(write, ttl) && (!ttl.is_put() || matches!(item, Item::Increment(_)))
     }
 
-    /// Returns true if a newer TTL change has taken the place of `ttl` for `write`.
+    /// Returns true if the reader must know a TTL change that has taken the place of `ttl` for `write`.
     fn is_overridden(&self, ttl: &'a Write, expiry: Time, write: &Write) -> bool {
-        let mut changes = self.others(ttl).filter(|other| other.change().is_some() && changes_expiry(&other.call));
-        changes.any(|newer| {
+        self.overrides(ttl, expiry, write).any(|newer| newer.reflected(self.reading).is_some())
+    }
+
+    /// Returns the newer TTL changes that take the place of `ttl` for `write`.
+    fn overrides(&self, ttl: &'a Write, expiry: Time, write: &Write) -> impl Iterator<Item = &'a Write> {
+        self.ttl_changes(ttl).filter(move |newer| {
             let is_in_time = self.is_before(newer, expiry);
             let applies = if newer.has_seen(ttl) {
                 is_in_time
             } else {
                 newer.has_seen(write) && (self.precedes_all_expiries(newer) || !self.allows(Exemption::LateTtlChange))
             };
-            applies
-                && newer.reflected(self.reading).is_some()
-                && self.is_newer(newer, ttl)
-                && !self.are_dots_ambiguous(newer, ttl)
+            applies && self.is_newer(newer, ttl) && !self.are_dots_ambiguous(newer, ttl)
         })
     }
 
