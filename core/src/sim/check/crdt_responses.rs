@@ -22,6 +22,20 @@ use crate::sim::{ClientOperation, Fault};
 use crate::storage::StorageError;
 use crate::time::Time;
 
+/// Returns true if every region whose quorum a request needs has more owners of its key than `quorum`. A request for a
+/// slice that is moving needs a quorum under each active layout, and may need two regions.
+fn has_spare_owner(cluster: &Cluster, open: &Attempt, quorum: usize) -> bool {
+    let Some(rings) = cluster.rings() else { return false };
+    let position = Position::of(open.call.key());
+    let only = quorum_region(cluster, open).filter(|_| rings.is_settled(position.slice()));
+    let is_needed = |owner| only.is_none_or(|region| cluster.region_of(owner) == region);
+    let layouts = rings.writing(position.slice()).iter();
+    layouts.flat_map(|layout| [&**layout].into_iter().chain(rings.beside(layout))).all(|active| {
+        let owners = active.ring.preference_list(position).primaries();
+        owners.len() > quorum || !owners.iter().any(is_needed)
+    })
+}
+
 impl Checker {
     /// Records that a client sends a write. The oracle of plain values does not check a key with changes.
     pub(crate) fn begin_write(&mut self, token: Token, call: &Arc<ClientCall>, request: &Request, now: Time) {
@@ -44,7 +58,7 @@ impl Checker {
         let quorum = open.call.options.quorum.or_else(|| self.replications.all().map(|quorums| quorums.w.get()).max());
         if *error == RequestError::Storage(StorageError::Full)
             && faults.eq([(&Fault::DiskFull, &1)])
-            && quorum.is_some_and(|quorum| usize::from(quorum) < cluster.owners_of(key).len())
+            && quorum.is_some_and(|quorum| has_spare_owner(cluster, open, usize::from(quorum)))
         {
             let detail = format!("a change of {key:?} failed, although the only fault is one full disk: {error}");
             self.breaks(Invariant::HealedCoreProgresses, cluster.now, detail);
