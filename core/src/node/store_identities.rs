@@ -38,7 +38,7 @@ impl StoreIdentities {
     }
 
     pub(super) fn knows(&self, actor: ActorId) -> bool {
-        self.0.iter().any(|identity| identity.actor == actor)
+        self.place(actor).is_some()
     }
 
     /// Returns whether the store itself has reported this actor to this node.

@@ -54,7 +54,13 @@ impl<S: Storage> Coordinator<'_, S> {
             AnswerWithoutMerging,
             written = written.or_else(|| round.set_of(round.voters().first()?).cloned())
         );
-        let set = written.unwrap_or_else(|| round.merged());
+        let set = written.unwrap_or_else(|| {
+            let mut merged = round.merged();
+            if !round.is_agreed(&merged) {
+                self.context.drop_deleted_duplicates(&mut merged);
+            }
+            merged
+        });
         self.shared.replied.insert(self.operation.id);
         self.operation.deadline = until;
         if !lingered {

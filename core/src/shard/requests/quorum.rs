@@ -10,6 +10,7 @@ use core::{iter, mem};
 
 use super::retry::Retry;
 use crate::causality::SiblingSet;
+use crate::cluster_version::ClusterVersion;
 use crate::config::Replication;
 use crate::error::{FallbackNode, Responders};
 use crate::hash::Position;
@@ -522,8 +523,13 @@ impl Round {
             return self.is_dropped_everywhere(view);
         }
         let owners = view.owners.iter().filter(|owner| self.has_voted(owner)).count();
-        owners >= cap_quorum(self.votes, view.owners)
-            || self.merged().resolved(self.expiry_check_time, false).value_count() > 0
+        owners >= cap_quorum(self.votes, view.owners) || {
+            let mut merged = self.merged();
+            if !self.is_agreed(&merged) && view.rings.layout().cluster_version() >= ClusterVersion::RECOVERY {
+                merged.drop_deleted_duplicates();
+            }
+            merged.resolved(self.expiry_check_time, false).value_count() > 0
+        }
     }
 
     /// Returns true if owners have dropped a value that is unexpired by the local clock, and no other owner can supply
@@ -639,6 +645,12 @@ impl Round {
     pub(super) fn merged(&self) -> SiblingSet {
         let voters = self.members.iter().filter(|member| member.has_voted());
         SiblingSet::merged(voters.filter_map(|member| member.set.as_ref()))
+    }
+
+    /// Returns true if owners have voted, and each has all versions of `merged`.
+    pub(super) fn is_agreed(&self, merged: &SiblingSet) -> bool {
+        let mut sets = self.owners().iter().filter(|it| it.has_voted()).filter_map(|it| it.set.as_ref()).peekable();
+        sets.peek().is_some() && sets.all(|set| set.contains_all(merged))
     }
 
     /// Like [`Self::merged`], without the fallbacks.

@@ -235,10 +235,9 @@ impl<S: Storage> Context<S> {
     /// Returns true if the owners may have agreed on a watermark while they held exactly the versions of `merged`. Only
     /// a write may then remove one: this store would collect the rest at once, and no other would learn of the removal.
     fn may_be_agreed(&self, at: Position, merged: &SiblingSet, held: &SiblingSet, incoming: &SiblingSet) -> bool {
-        let dots = || merged.live().map(|(dot, _)| dot);
-        let has_all = |set: &SiblingSet| dots().all(|dot| set.contains(dot));
+        let has_all = |set: &SiblingSet| set.contains_all(merged);
         match self.has_seen_all(at) {
-            true => has_all(held) && dots().all(|dot| self.is_sealed(at.slice(), dot)),
+            true => has_all(held) && merged.live().all(|(dot, _)| self.is_sealed(at.slice(), dot)),
             false => has_all(held) || has_all(incoming),
         }
     }
@@ -296,7 +295,9 @@ impl<S: Storage> Context<S> {
     /// Like [`Self::resolve`], for the response to a change. That shows only the newest value, and only if it is a
     /// CRDT.
     pub(in crate::shard) fn resolve_change(&self, key: &Key, set: &SiblingSet, now: WallTime) -> (SiblingSet, String) {
-        let resolved = self.resolve_values(key, set.clone(), now);
+        let mut shown = set.clone();
+        self.drop_deleted_duplicates(&mut shown);
+        let resolved = self.resolve_values(key, shown, now);
         let newest = resolved.values().first().copied();
         let crdt = newest.and_then(|(dot, version)| Some((dot, CrdtType::of(&version.value.value()?.content_type)?)));
         let view = (now, self.routing().config.strategies.of(key) == Strategy::Lww);
@@ -315,17 +316,26 @@ impl<S: Storage> Context<S> {
     }
 
     /// Like [`Self::resolve`], without the context.
-    pub(in crate::shard) fn resolve_values(&self, key: &Key, mut set: SiblingSet, now: WallTime) -> SiblingSet {
-        self.drop_deleted_duplicates(&mut set);
-        planted!(self.bugs(), JudgeBeforeNewest, {
-            let expired: Vec<_> = set.live().filter(|(_, one)| one.value.is_expired(now)).map(|(dot, _)| dot).collect();
-            set.supersede(|dot| expired.contains(&dot));
-        });
+    pub(in crate::shard) fn resolve_values(&self, key: &Key, set: SiblingSet, now: WallTime) -> SiblingSet {
+        planted!(
+            self.bugs(),
+            JudgeBeforeNewest,
+            set = {
+                let mut set = set;
+                let expired: Vec<_> =
+                    set.live().filter(|(_, one)| one.value.is_expired(now)).map(|(dot, _)| dot).collect();
+                set.supersede(|dot| expired.contains(&dot));
+                set
+            }
+        );
         set.resolved(now, self.routing().config.strategies.of(key) == Strategy::Lww)
     }
 
     /// Applies [`SiblingSet::drop_deleted_duplicates`] if all nodes support it. Older binaries mark a write that got a
     /// second dot as overwritten.
+    ///
+    /// A read calls it only while the owners differ. Each expires idempotency keys on its own, so for versions that
+    /// they all keep, the result would depend on the quorum forever.
     pub(in crate::shard) fn drop_deleted_duplicates(&self, set: &mut SiblingSet) {
         if set.len() > 1 && self.has_keys_in_contexts() {
             set.drop_deleted_duplicates();

@@ -2,6 +2,7 @@
 
 use super::*;
 use crate::limits;
+use crate::listing::ListRequest;
 use crate::shard::requests::READ_REPAIR_WINDOW;
 
 /// Sends a request through `a` and checks the reply.
@@ -364,6 +365,45 @@ fn a_late_duplicate_of_a_write_does_not_undo_its_deletion() {
         cluster.run(5_000);
         let held = ["a", "b", "c"].map(|name| cluster.holds(name, &key)).concat();
         assert_eq!(held, [""; 0], "{deleter}, {has_other}, {is_overwritten}");
+    }
+}
+
+/// Returns a tombstone that remembers the write that it deleted, and a late duplicate of that write.
+fn deletion_and_duplicate() -> [SiblingSet; 2] {
+    let (mut cluster, key) = start(&FIVE);
+    let context = on_one_side(&mut cluster, "a", idempotent(&key, "once", 1));
+    on_one_side(&mut cluster, "a", Request::write(key.clone(), None, Some(context)));
+    on_one_side(&mut cluster, "b", put(&key, "other"));
+    on_one_side(&mut cluster, "b", idempotent(&key, "once", 1));
+    ["a", "b"].map(|name| cluster.shards[&node(name)].peek(&key).expect("the disk can be read"))
+}
+
+/// Earlier releases store a late duplicate beside the tombstone.
+#[test]
+fn reads_and_listings_hide_a_late_duplicate_unless_all_owners_keep_it() {
+    let [deletion, duplicate] = deletion_and_duplicate();
+    let both = SiblingSet::merged([&deletion, &duplicate].into_iter());
+    let mut expired = both.clone();
+    [1, 1_000].into_iter().for_each(|now| expired.forget_requests(WallTime(now), Duration::ZERO));
+    assert_eq!((both.len(), expired.len(), expired.requests_remembered()), (2, 2, 0));
+    for (sets, expected) in [
+        ([&deletion, &duplicate, &duplicate], 0),
+        ([&both, &duplicate, &duplicate], 0),
+        ([&deletion, &both, &both], 0),
+        ([&both, &both, &both], 1),
+        ([&both, &expired, &expired], 1),
+        ([&expired, &expired, &expired], 1),
+    ] {
+        let (mut cluster, key) = start(&FIVE);
+        for (name, set) in ["a", "b", "c"].into_iter().zip(sets) {
+            cluster.step_with(name, |shard, _| {
+                shard.context.store(&key, &SiblingSet::new(), set).expect("the disk can be written");
+                shard.context.effects.outputs().collect()
+            });
+        }
+        let listed = cluster.walk(&["a"], &ListRequest::all()).expect("all respond");
+        let read = cluster.send_request("a", of(3, get(&key))).expect("all respond");
+        assert_eq!((listed.len(), read.set.value_count()), (expected, expected), "{sets:?}");
     }
 }
 
