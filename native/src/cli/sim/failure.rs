@@ -10,7 +10,7 @@ use quorate_core::event::Event;
 use quorate_core::sim::{self, Minimized, Recorded, Schedule, Story, Verdict, Violation};
 
 use super::SimError;
-use super::file::write_schedule;
+use super::file::{without_unknown_nodes, write_schedule};
 use super::progress::Progress;
 use super::summary::{name, number};
 
@@ -77,15 +77,15 @@ fn shorten(schedule: &Schedule, violation: &Violation, budget_runs: u32, stop: &
         progress.set(so_far.runs.into(), &format!("{steps} steps left; Ctrl-C keeps the current schedule"));
         if stop.load(Ordering::Relaxed) { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
     };
-    let mut minimized = sim::minimize(schedule, violation.invariant, budget_runs, &mut report);
+    let mut breaks = |shorter: &Schedule| without_unknown_nodes(shorter).breaks(violation.invariant);
+    let mut minimized = sim::minimize_by(schedule, budget_runs, &mut breaks, &mut report);
     // Dropping a step can leave more faults than the protocol tolerates. That is rare, and slow to rule out in each run.
     if fails_without_its_bug(&minimized.schedule) {
-        let mut judge =
-            |shorter: &Schedule| shorter.breaks(violation.invariant).filter(|_| !fails_without_its_bug(shorter));
+        let mut judge = |shorter: &Schedule| breaks(shorter).filter(|_| !fails_without_its_bug(shorter));
         minimized = sim::minimize_by(schedule, budget_runs, &mut judge, &mut report);
     }
     progress.end();
-    minimized
+    Minimized { schedule: without_unknown_nodes(&minimized.schedule), ..minimized }
 }
 
 fn fails_without_its_bug(schedule: &Schedule) -> bool {

@@ -45,9 +45,7 @@ fn check(text: &str, recorded: &Recorded) -> Result<(), String> {
     if let Some(field) = unknown_field(&written, &understood) {
         return Err(format!("unknown field {field}: it is misspelt, or from another release"));
     }
-    let added = steps.iter().filter(|step| step.action.adds_node()).count();
-    let count = usize::from(setting.nodes) + added;
-    let names: BTreeSet<String> = (0..=u8::MAX).take(count).map(|index| node_name(index).as_str().to_owned()).collect();
+    let names = node_names(&recorded.schedule);
     for (number, step) in (1..).zip(written["steps"].as_array().into_iter().flatten()) {
         if let Some(name) = unknown_node(step, &names) {
             let known: Vec<&str> = names.iter().map(String::as_str).collect();
@@ -55,6 +53,25 @@ fn check(text: &str, recorded: &Recorded) -> Result<(), String> {
         }
     }
     Ok(())
+}
+
+/// Returns the names of the first nodes and of those that the steps add.
+fn node_names(Schedule { setting, steps }: &Schedule) -> BTreeSet<String> {
+    let count = usize::from(setting.nodes) + steps.iter().filter(|step| step.action.adds_node()).count();
+    (0..=u8::MAX).take(count).map(|index| node_name(index).as_str().to_owned()).collect()
+}
+
+/// Returns a schedule without the steps for nodes that it never has. A run ignores them, and a file may not have them.
+pub(super) fn without_unknown_nodes(schedule: &Schedule) -> Schedule {
+    let mut kept = schedule.clone();
+    // A dropped step may have added a node.
+    loop {
+        let (names, count) = (node_names(&kept), kept.steps.len());
+        kept.steps.retain(|step| unknown_node(&serde_json::json!(step), &names).is_none());
+        if kept.steps.len() == count {
+            return kept;
+        }
+    }
 }
 
 /// Returns the path of a field that is in the file but not in the parsed schedule.
@@ -117,6 +134,21 @@ mod tests {
         assert!(text.starts_with("{\n  \"about\": \"what it shows\",\n  \"setting\": {"), "{text:.80}");
         for marked in text::tests::marked(&text) {
             assert_eq!(read(marked).expect("read"), recorded);
+        }
+    }
+
+    #[test]
+    fn a_schedule_that_has_lost_nodes_is_read_once_their_steps_are_dropped() {
+        for (seed, nodes) in [(7, 1), (7, 2), (sim::REGION_SEEDS.start, 1), (sim::REGION_SEEDS.start, 2)] {
+            let mut schedule = Schedule::swarm(seed, sim::Mode::Safety);
+            assert_eq!(without_unknown_nodes(&schedule), schedule);
+            schedule.setting.nodes = nodes;
+            let read = |schedule| {
+                let recorded = Recorded { about: String::new(), moment: None, schedule };
+                read(serde_json::to_string(&recorded).expect("JSON"))
+            };
+            assert!(!read(without_unknown_nodes(&schedule)).expect("read").schedule.steps.is_empty());
+            assert!(read(schedule).expect_err("it names other nodes").contains("names the node"));
         }
     }
 
