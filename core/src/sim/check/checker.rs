@@ -21,6 +21,7 @@ use crate::causality::Dot;
 use crate::config::Replication;
 use crate::id::{ActorId, Key, NodeId};
 use crate::layout::{LayoutId, RegionId};
+use crate::sim::world::HostIndex;
 use crate::time::{Time, WallTime};
 
 /// The maximum number of violations kept; the first ones are the informative ones.
@@ -55,6 +56,8 @@ pub(crate) struct Checker {
     pub(super) contents: BTreeMap<(u32, u64), u64>,
     /// The actor ids under which each node has issued dots.
     pub(super) actors: BTreeSet<(NodeId, ActorId)>,
+    /// The host that has written the dots of each actor.
+    pub(super) writers: BTreeMap<ActorId, HostIndex>,
     /// True if writes that were superseded long ago are pruned.
     pub(crate) settles: bool,
     /// The number of repairs so far. It must stop growing once the replicas have converged.
@@ -82,6 +85,7 @@ impl Checker {
             clocks: ClockHistory::default(),
             contents: BTreeMap::new(),
             actors: BTreeSet::new(),
+            writers: BTreeMap::new(),
             settles: false,
             repairs: 0,
         }

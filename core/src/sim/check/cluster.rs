@@ -154,6 +154,7 @@ impl Checker {
     /// Checks a write that got its dot on this node. The store has it by now, unless it rejected it or no longer owns
     /// the key.
     fn check_mint(&mut self, cluster: &Cluster, host: HostIndex, key: &Key, dot: Dot, is_named: bool) {
+        self.writers.insert(dot.actor, host);
         self.note_unknown_regions(&cluster.hosts[host], key, dot);
         let stored = shard::held(cluster.hosts[host].store_of(Position::of(key).slice()).memory(), key);
         let Some(set) = stored.ok().filter(|set| set.context().covers(dot)) else {

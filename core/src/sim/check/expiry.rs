@@ -121,6 +121,7 @@ impl Checker {
             let has_passed = |host: HostIndex| self.latest_since(cluster, host, written) >= deadline;
             let ahead = owners.iter().filter(|owner| has_passed(**owner)).count();
             let ahead_locally = local().filter(|host| has_passed(*host)).count();
+            let is_writer_ahead = self.writers.get(&dot.actor).copied().is_some_and(has_passed);
             2 * ahead > owners.len()
                 // Most clocks are ahead in the only region that the read needs.
                 || (ahead > 1 && 2 * ahead_locally > local().count())
@@ -128,8 +129,8 @@ impl Checker {
                 || (written <= self.clocks.alone_until && deadline <= self.clocks.latest_alone)
                 // It has really expired, and was dropped before an owner with a slow clock could pull it.
                 || (ahead > 0 && deadline <= true_wall(cluster.now).before(cluster.setting.repair.collect_after))
-                // A write that failed may have reached only one owner.
-                || (ahead > 0 && !self.oracle.is_acknowledged(open.call.key(), dot))
+                // A write that failed may have reached only one owner, or only its writer, which may own it no more.
+                || ((ahead > 0 || is_writer_ahead) && !self.oracle.is_acknowledged(open.call.key(), dot))
                 || self.losses.is_beyond(open.call.key(), dot, has_passed)
         };
         let mut found = Vec::new();
