@@ -42,6 +42,7 @@ exemptions! {
     Restart, "restart", "design.md": "the coordinator crashes before its own fsync";
     LostWrite, "lost_write", "design.md": "As long as no store loses a write, each actor has a single range.";
     Collected, "collected", "design.md": "A stale peer repopulates a garbage-collected key.";
+    ListedContext, "listed_context", "design.md": "The listed context may therefore lack a version that";
     UnknownRegion, "unknown_region", "regions.md": "Its sloppy writes of that time arrive by anti-entropy";
     Unchecked, "unchecked", "testing.md": "A history beyond these limits is not checked in full.";
     ForcedRecovery, "forced_recovery", "operate.md": "Writes that only the lost voters held are lost.";

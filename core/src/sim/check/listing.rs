@@ -34,11 +34,14 @@ impl Checker {
             let slice = Position::of(key).slice();
             // Owners compare only their live dots, so a page may lack the discarded dot of a retried write.
             let forgotten = |dot| cluster.has_forgotten(slice, dot) || self.oracle.is_live_in(key, dot, set);
-            self.report(self.oracle.check_read(
-                cluster.now,
-                ReadResult { key, set, strict, region, before },
-                forgotten,
-            ));
+            let read = ReadResult { key, set, strict, region, before };
+            if self.oracle.check_read(cluster.now, read, forgotten).is_some() {
+                let excused = |dot| forgotten(dot) || self.oracle.is_superseded_by_widening(key, dot, set);
+                match self.oracle.check_read(cluster.now, read, excused) {
+                    None => self.excuses.note(Exemption::ListedContext, key),
+                    stale => self.report(stale),
+                }
+            }
             if set.live().all(|(_, version)| version.value.value().is_none_or(|value| !value.bytes.is_empty())) {
                 self.check_crdt(cluster, key, set, (Some(if strict { before } else { 0 }), region), Time::ZERO);
             }

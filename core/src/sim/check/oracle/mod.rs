@@ -286,6 +286,15 @@ impl Oracle {
         self.keys.get(key).is_some_and(|history| history.dots_of(dot).any(|dot| set.contains(dot)))
     }
 
+    /// Returns true if a set has seen a proposal that superseded this write only when it was widened, and shows nothing
+    /// that the write had superseded.
+    pub(super) fn is_superseded_by_widening(&self, key: &Key, dot: Dot, set: &SiblingSet) -> bool {
+        let Some(history) = self.history(key) else { return false };
+        let mut seen = history.minted.keys().filter(|newer| set.context().covers(**newer));
+        seen.any(|newer| history.is_past(dot, *newer) && !history.is_past_from_start(dot, *newer))
+            && !set.live().any(|(shown, _)| history.is_past(shown, dot))
+    }
+
     /// Returns the keys that have had no write since `since`.
     pub(super) fn idle_keys(&self, since: Time) -> impl Iterator<Item = &Key> {
         let is_idle = move |history: &History| history.minted.values().all(|minted| minted.at < since);

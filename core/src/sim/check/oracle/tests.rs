@@ -264,3 +264,22 @@ fn widened_writes_must_not_replace_each_other_in_a_cycle_of_any_length() {
         }
     }
 }
+
+#[test]
+fn a_listed_context_may_lack_only_what_a_proposal_that_it_covers_was_widened_to_replace() {
+    let mut fixture = Fixture::new().write(1, &[]);
+    let coordinator = crate::sim::node_name(0);
+    assert_eq!(fixture.oracle.propose(Time::ZERO, &coordinator, &fixture.key, dot(2), &vector(&[1])), None);
+    let fixture = fixture.write(6, &[]).write(3, &[6]).write(4, &[]).write(2, &[1, 3, 6]).write(5, &[2]);
+    let cases = [
+        ("the proposal is live", 3, set(&[2], &[1]), true),
+        ("the proposal was overwritten", 3, set(&[5], &[1, 2]), true),
+        ("the set has not seen the proposal", 3, set(&[1], &[]), false),
+        ("the set shows what the write replaced", 3, set(&[2, 6], &[1]), false),
+        ("the write is concurrent", 4, set(&[2], &[1]), false),
+        ("every form of the proposal replaces the write", 1, set(&[2], &[]), false),
+    ];
+    for (case, lacking, listed, is_excused) in cases {
+        assert_eq!(fixture.oracle.is_superseded_by_widening(&fixture.key, dot(lacking), &listed), is_excused, "{case}");
+    }
+}
