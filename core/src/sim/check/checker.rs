@@ -19,7 +19,7 @@ use super::sessions::Sessions;
 use super::verdict::{CoverageMark, Fault, Tally, Violation};
 use crate::causality::Dot;
 use crate::config::Replication;
-use crate::id::{ActorId, Key, NodeId};
+use crate::id::{ActorId, Key};
 use crate::layout::{LayoutId, RegionId};
 use crate::sim::world::HostIndex;
 use crate::time::{Time, WallTime};
@@ -54,8 +54,6 @@ pub(crate) struct Checker {
     pub(crate) clocks: ClockHistory,
     /// The content hash of each decided layout version.
     pub(super) contents: BTreeMap<(u32, u64), u64>,
-    /// The actor ids under which each node has issued dots.
-    pub(super) actors: BTreeSet<(NodeId, ActorId)>,
     /// The host that has written the dots of each actor.
     pub(super) writers: BTreeMap<ActorId, HostIndex>,
     /// True if writes that were superseded long ago are pruned.
@@ -84,7 +82,6 @@ impl Checker {
             passed: WallTime::default(),
             clocks: ClockHistory::default(),
             contents: BTreeMap::new(),
-            actors: BTreeSet::new(),
             writers: BTreeMap::new(),
             settles: false,
             repairs: 0,

@@ -58,11 +58,7 @@ impl Checker {
                 None
             }
             EventKind::TombstoneCollected { .. } => Some(CoverageMark::TombstoneCollected),
-            EventKind::ActorMinted { actor, .. } => {
-                let first = !self.actors.iter().any(|(node, _)| *node == event.node);
-                self.actors.insert((event.node.clone(), *actor));
-                (!first).then_some(CoverageMark::ActorMinted)
-            }
+            EventKind::ActorMinted { .. } => Some(CoverageMark::ActorMinted),
             EventKind::Repaired { .. } => {
                 self.repairs += 1;
                 Some(if exchange { CoverageMark::ExchangeRepaired } else { CoverageMark::ReadRepaired })
