@@ -54,13 +54,7 @@ impl<S: Storage> Coordinator<'_, S> {
             AnswerWithoutMerging,
             written = written.or_else(|| round.set_of(round.voters().first()?).cloned())
         );
-        let set = written.unwrap_or_else(|| {
-            let mut merged = round.merged();
-            if !round.is_agreed(&merged) {
-                self.context.drop_deleted_duplicates(&mut merged);
-            }
-            merged
-        });
+        let set = written.unwrap_or_else(|| round.merged_for_client(self.context.has_keys_in_contexts()));
         self.shared.replied.insert(self.operation.id);
         self.operation.deadline = until;
         if !lingered {

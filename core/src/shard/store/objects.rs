@@ -243,7 +243,7 @@ impl<S: Storage> Context<S> {
     }
 
     /// Returns true if every node recognises a deleted write by the idempotency key in the delete's context.
-    fn has_keys_in_contexts(&self) -> bool {
+    pub(in crate::shard) fn has_keys_in_contexts(&self) -> bool {
         planted!(self.bugs(), ContextWithoutKeys, return false);
         self.routing().rings.layout().cluster_version() >= ClusterVersion::RECOVERY
     }
@@ -333,9 +333,6 @@ impl<S: Storage> Context<S> {
 
     /// Applies [`SiblingSet::drop_deleted_duplicates`] if all nodes support it. Older binaries mark a write that got a
     /// second dot as overwritten.
-    ///
-    /// A read calls it only while the owners differ. Each expires idempotency keys on its own, so for versions that
-    /// they all keep, the result would depend on the quorum forever.
     pub(in crate::shard) fn drop_deleted_duplicates(&self, set: &mut SiblingSet) {
         if set.len() > 1 && self.has_keys_in_contexts() {
             set.drop_deleted_duplicates();

@@ -295,6 +295,14 @@ impl Cluster {
         }
     }
 
+    /// Puts a replica into a store that does not have the key.
+    fn store(&mut self, name: &str, key: &Key, set: &SiblingSet) {
+        self.step_with(name, |shard, _| {
+            shard.context.store(key, &SiblingSet::new(), set).expect("the disk can be written");
+            shard.context.effects.outputs().collect()
+        });
+    }
+
     fn disk(&mut self, name: &str) -> &mut Disk {
         self.shards.get_mut(&node(name)).expect("it runs").storage_mut()
     }

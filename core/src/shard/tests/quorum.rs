@@ -396,15 +396,24 @@ fn reads_and_listings_hide_a_late_duplicate_unless_all_owners_keep_it() {
     ] {
         let (mut cluster, key) = start(&FIVE);
         for (name, set) in ["a", "b", "c"].into_iter().zip(sets) {
-            cluster.step_with(name, |shard, _| {
-                shard.context.store(&key, &SiblingSet::new(), set).expect("the disk can be written");
-                shard.context.effects.outputs().collect()
-            });
+            cluster.store(name, &key, set);
         }
         let listed = cluster.walk(&["a"], &ListRequest::all()).expect("all respond");
         let read = cluster.send_request("a", of(3, get(&key))).expect("all respond");
         assert_eq!((listed.len(), read.set.value_count()), (expected, expected), "{sets:?}");
     }
+}
+
+#[test]
+fn a_read_that_hides_a_late_duplicate_needs_a_quorum_of_owners() {
+    let (mut cluster, key) = start(&FIVE);
+    let context = on_one_side(&mut cluster, "a", idempotent(&key, "once", 1));
+    on_one_side(&mut cluster, "a", Request::write(key.clone(), None, Some(context)));
+    on_one_side(&mut cluster, "b", idempotent(&key, "once", 1));
+    // The only reachable owner has the duplicate, and the fallback has the tombstone.
+    cluster.down(&["a", "b", "e"]);
+    let reply = cluster.send_request("c", get(&key));
+    assert_eq!(describe(&reply), "quorum_not_met by c, d for a; failed a, b");
 }
 
 #[test]
