@@ -36,7 +36,9 @@
 //!
 //! The state of a key is causally closed: a set that has seen a write has seen everything that the write had seen,
 //! because contexts and sets are always transferred whole. So an owner on which a tombstone is live has seen everything
-//! that the tombstone replaced. After the agreement, every owner has reached that state or a later one.
+//! that the tombstone replaced. After the agreement, every owner has reached that state or a later one. The exception
+//! is an owner that holds a proposal but not its widened form: the others then keep the tombstone until the watermark
+//! covers their wider context.
 //!
 //! # Resulting rules
 //!

@@ -1,9 +1,11 @@
 //! A new owner pulls each object from several sources, and again after a restart or a layout change. So that the values
 //! travel only once, an inventory of what it has precedes its request. The source sends an empty set in place of each
-//! object with the same versions. Without the inventory, it sends everything.
+//! object with the same versions and context. Without the inventory, it sends everything.
 
 use alloc::collections::{BTreeMap, VecDeque};
 use alloc::vec::Vec;
+
+use sha2::{Digest as _, Sha256};
 
 use crate::causality::SiblingSet;
 use crate::hash::{Position, Slice};
@@ -13,9 +15,17 @@ use crate::merkle::Sum;
 use crate::message::{FLOW_CONTROL, ShardMessage, TransferPage};
 use crate::shard::store::{Context, rows};
 use crate::storage::{PageLimit, Storage};
+use crate::wire;
 
 /// Fewer bytes than these are retransmitted rather than listed.
 const LISTED_BYTES_MIN: u64 = 1_024;
+
+/// Unlike a Merkle sum, this covers the context. A proposal and its widened form have the same dot, and the new owner
+/// must take the place of one that has the wider context.
+fn sum_of(key: &Key, set: &SiblingSet) -> Sum {
+    let hash = Sha256::new().chain_update(set.digest()).chain_update(wire::encode(set.context())).finalize();
+    Sum::of(key, *hash.first_chunk().expect("a SHA-256 has 32 bytes"))
+}
 
 /// The new owner's objects, as its last request listed them.
 #[derive(Clone, Debug, Default)]
@@ -37,7 +47,7 @@ impl Inventory {
     }
 
     pub(super) fn message(&self, request: RequestId) -> Option<ShardMessage> {
-        let entries: Vec<_> = self.0.iter().map(|(key, set)| (key.clone(), rows::merkle_sum(key, set))).collect();
+        let entries: Vec<_> = self.0.iter().map(|(key, set)| (key.clone(), sum_of(key, set))).collect();
         (!entries.is_empty()).then_some(ShardMessage::Leftovers { request, layout: FLOW_CONTROL, entries })
     }
 
@@ -74,7 +84,7 @@ pub(super) fn omit(inventory: &BTreeMap<Key, Sum>, page: &mut TransferPage) {
         page.next = Some(last);
     }
     for (key, set) in &mut page.objects {
-        if inventory.get(key) == Some(&rows::merkle_sum(key, set)) {
+        if inventory.get(key) == Some(&sum_of(key, set)) {
             *set = SiblingSet::default();
         }
     }

@@ -405,6 +405,9 @@ impl Pulls {
     /// watermark is dead unless it is live there. That holds for a leaving source too, because it still serves reads
     /// and writes. A store that was rolled back may hold such versions, and would pass them on. Scans one page of local
     /// objects, and returns where it stopped if there are more.
+    ///
+    /// As in a sweep, a key's last tombstones stay until the watermark covers their context: the source may have
+    /// collected a proposal without ever seeing its widened form.
     fn drop_dead_versions<S: Storage>(
         &self,
         context: &mut Context<S>,
@@ -422,11 +425,15 @@ impl Pulls {
             if !routing.rings.transfers(source, pull.source_version, &routing.me, pull.since, object.at) {
                 continue;
             }
-            let mut left = object.set.clone();
+            let (held, mut left) = (&object.set, object.set.clone());
             let is_live = |dot: Dot| given.get(&object.key).is_some_and(|set| set.contains(dot));
-            if left.supersede(|dot| watermark.covers(dot) && !is_live(dot)) {
-                let left = Some(&left).filter(|left| !left.is_empty());
-                context.replace(&object.key, &object.set, left)?;
+            if !left.supersede(|dot| watermark.covers(dot) && !is_live(dot)) {
+                continue;
+            }
+            if !left.is_empty() {
+                context.replace(&object.key, held, Some(&left))?;
+            } else if watermark.covers_all(held.context()) || !held.is_expired(context.horizon_of(slice, [held])) {
+                context.replace(&object.key, held, None)?;
             }
         }
         Ok(page.next.as_deref().and_then(rows::parse_cursor))

@@ -159,12 +159,13 @@ impl<S: Storage> Coordinator<'_, S> {
         Some(Ok(Minted::Write(proposal.write)))
     }
 
-    /// Replicates a widened write again, as superseded, if an owner rejected it without learning what it replaces. That
-    /// owner has only seen the proposal, which a client has replaced since. Returns false if there is no need to.
+    /// Replicates a widened write again, as superseded, if an owner rejected it without learning what it replaces or
+    /// the counter resets that it adds. That owner has only seen the proposal, which a client has replaced since.
+    /// Returns false if there is no need to.
     pub(super) fn complete_widening(&mut self, held: &SiblingSet) -> bool {
         let Stage::Writing { round, write } = &self.operation.stage else { return false };
         let is_replaced = |dot| write.seen.covers(dot) && !write.set.contains(dot);
-        let knows_all = held.context().descends(&write.seen) && !held.live().any(|(dot, _)| is_replaced(dot));
+        let knows_all = held.context().descends(write.set.context()) && !held.live().any(|(dot, _)| is_replaced(dot));
         if !self.operation.is_widened || round.replied || knows_all {
             return false;
         }

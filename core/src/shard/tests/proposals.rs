@@ -1,8 +1,9 @@
 //! Tests of writes without a context that are proposed without a read.
 
 use super::*;
+use crate::causality::GcWatermark;
 use crate::change::{Change as Crdt, Edit};
-use crate::message::ReplicaResponse;
+use crate::message::{ReplicaResponse, TombstoneGcMessage};
 
 const THREE: [&str; 3] = ["a", "b", "c"];
 
@@ -159,4 +160,78 @@ fn fallbacks_keep_a_key_writable_while_both_other_owners_are_silent() {
     assert!(describe(&cluster.send_request("a", put(&key, "1"))).starts_with("1 by a, d for b"));
     assert!(describe(&cluster.send_request("a", delete(&key))).starts_with("quorum_not_met"));
     assert_eq!(cluster.holds("a", &key), ["1"], "a delete needs a read quorum of owners");
+}
+
+#[test]
+fn a_widened_delete_is_acknowledged_only_once_a_quorum_has_its_counter_reset() {
+    let (mut cluster, key) = optimistic(&THREE);
+    let increment = |by| Request::change_of(key.clone(), Crdt::from(Edit::Add(by)));
+    cluster.send_request("a", of(3, delete(&key))).expect("it is deleted");
+    cluster.silent(&["a", "c"]);
+    cluster.send_request("b", of(1, increment(100))).expect("one owner is enough");
+    cluster.run(1_000);
+    cluster.silent(&[]);
+    // `c` accepts the proposal unnoticed, and the counter on `b` widens it.
+    cluster.loses = |message| {
+        let accepts = |response| matches!(response, &ReplicaResponse::Accepted | &ReplicaResponse::Written);
+        matches!(message, ShardMessage::Write { .. })
+            || matches!(message, ShardMessage::Answer { result: Ok(response), .. } if accepts(response))
+    };
+    let token = cluster.request("a", delete(&key));
+    cluster.run(10);
+    cluster.loses = |_| false;
+    cluster.silent(&["a"]);
+    cluster.send_request("b", increment(1)).expect("it replaces the proposal");
+    cluster.silent(&[]);
+    cluster.wait_for(|cluster| cluster.replies.remove(&token)).expect("it is deleted");
+    cluster.silent(&["a"]);
+    assert_eq!(describe(&cluster.send_request("b", get(&key))), "1 by b, c");
+}
+
+/// Returns a version, a proposal that has not seen it, and that proposal widened to replace it.
+fn version_and_two_forms_of(proposed: Option<Value>) -> [SiblingSet; 3] {
+    let written = |at: &str, value| {
+        let (mut cluster, key) = start(&THREE);
+        let context = cluster.send_request(at, put(&key, "0")).expect("it is written").context;
+        cluster.send_request(at, Request::write(key.clone(), value, Some(context))).expect("it is written");
+        cluster.shards[&node(at)].peek(&key).expect("the disk can be read")
+    };
+    let (version, proposal) = (written("c", Some(Value::json("1"))), written("a", proposed));
+    let mut widened = SiblingSet::merged([&version, &proposal].into_iter());
+    widened.supersede(|dot| version.contains(dot));
+    [version, proposal, widened]
+}
+
+/// Anti-entropy sees no difference between the two forms, so only the transfers can keep the context on a quorum.
+#[test]
+fn a_version_that_a_widened_write_replaced_does_not_return_after_its_quorum_is_replaced() {
+    let large = Value::json("2".repeat(2_000));
+    for (proposed, acceptor) in [Some(large), None].into_iter().flat_map(|it| THREE.map(|name| (it.clone(), name))) {
+        let is_delete = proposed.is_none();
+        let [replaced, proposal, widened] = version_and_two_forms_of(proposed);
+        let (mut cluster, key) = start(&THREE);
+        cluster.loses = |message| matches!(message, ShardMessage::Collection(_));
+        for name in THREE {
+            cluster.store(name, &key, if name == acceptor { &proposal } else { &widened });
+        }
+        if is_delete {
+            // The watermark covers the acceptor's context, so only that owner collects the tombstone.
+            let mut floor = GcWatermark::new();
+            floor.raise_above(proposal.context());
+            let raised = envelope(&key, ShardMessage::Collection(TombstoneGcMessage::Raised { floor }));
+            for (name, from) in [("a", "b"), ("b", "c"), ("c", "a")] {
+                cluster.step(name, Input::Message { from: node(from), envelope: raised.clone() });
+            }
+            cluster.wait_for(|cluster| cluster.shards[&node(acceptor)].peek(&key).ok().filter(SiblingSet::is_empty));
+        }
+        for name in THREE.into_iter().filter(|name| *name != acceptor) {
+            cluster.wipe(name);
+            cluster.run(5_000);
+        }
+        let late = ShardMessage::Repair { layout: cluster.rings.id, key: key.clone(), set: replaced };
+        cluster.step(acceptor, Input::Message { from: node("d"), envelope: envelope(&key, late) });
+        assert!(cluster.holds(acceptor, &key).contains(&"1".into()));
+        let read = cluster.send_request(acceptor, get(&key)).expect("all respond");
+        assert!(!texts(&read.set).contains(&"1".into()), "{acceptor} accepted the proposal; a delete: {is_delete}");
+    }
 }

@@ -164,3 +164,26 @@ fn an_owner_that_regains_a_key_does_not_cover_its_own_earlier_write() {
     write(&mut cluster, "3", first.context).expect("it is written");
     assert_eq!(cluster.holds("b", &key).len(), 2, "{:?}", cluster.holds("b", &key));
 }
+
+#[test]
+fn a_restored_store_drops_a_collected_tombstone_beside_a_recent_one() {
+    let [collected, recent] = ["b", "c"].map(|name| {
+        let (mut cluster, key) = start(&FIVE);
+        let context = cluster.send_request(name, put(&key, "1")).expect("it is written").context;
+        cluster.send_request(name, Request::write(key.clone(), None, Some(context))).expect("it is deleted");
+        cluster.shards[&node(name)].peek(&key).expect("the disk can be read")
+    });
+    let (mut cluster, key) = start(&FIVE);
+    let mut floor = crate::causality::GcWatermark::new();
+    floor.raise_above(collected.context());
+    let raised = envelope(&key, ShardMessage::Collection(crate::message::TombstoneGcMessage::Raised { floor }));
+    for name in ["b", "c"] {
+        cluster.step(name, Input::Message { from: node("d"), envelope: raised.clone() });
+        cluster.store(name, &key, &recent);
+    }
+    cluster.wipe("a");
+    cluster.store("a", &key, &collected);
+    let (a, slice) = (node("a"), Position::of(&key).slice());
+    cluster.wait_for(|cluster| cluster.shards[&a].context.is_synced_under_newest(slice).then_some(()));
+    assert_eq!(cluster.shards[&a].peek(&key).expect("the disk can be read").digest(), recent.digest());
+}
