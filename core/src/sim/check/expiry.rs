@@ -123,6 +123,8 @@ impl Checker {
             let ahead_locally = local().filter(|host| has_passed(*host)).count();
             let is_writer_ahead = self.writers.get(&dot.actor).copied().is_some_and(has_passed);
             2 * ahead > owners.len()
+                // Most clocks of the cluster are ahead, so earlier owners may have dropped it.
+                || 2 * (0..cluster.hosts.len()).filter(|host| has_passed(*host)).count() > cluster.hosts.len()
                 // Most clocks are ahead in the only region that the read needs.
                 || (ahead > 1 && 2 * ahead_locally > local().count())
                 // The only owner of that time dropped it, and the others have pulled it without its value.
