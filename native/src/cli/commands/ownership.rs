@@ -199,11 +199,14 @@ fn parse_retention(text: &str) -> Result<u64, String> {
     Ok(retention.as_secs().saturating_add((retention.subsec_nanos() > 0).into()))
 }
 
-/// Describes the retention of the change feed.
+/// Describes the retention of the change feed. Days are the largest unit, because humantime's month has 30.44 of them.
 pub(super) fn retention_text(seconds: u64) -> String {
-    match seconds {
-        0 => "disabled".into(),
-        _ => format!("retention {}", humantime::format_duration(Duration::from_secs(seconds))),
+    let text = |seconds| humantime::format_duration(Duration::from_secs(seconds));
+    match (seconds / 86_400, seconds % 86_400) {
+        (0, 0) => "disabled".into(),
+        (0 | 1, _) => format!("retention {}", text(seconds)),
+        (days, 0) => format!("retention {days}days"),
+        (days, rest) => format!("retention {days}days {}", text(rest)),
     }
 }
 
@@ -480,6 +483,20 @@ fn risk_text(risk: &LayoutRisk) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_retention_is_shown_in_days_at_most() {
+        for (flag, expected) in [
+            ("0", "disabled"),
+            ("90m", "retention 1h 30m"),
+            ("36h", "retention 1day 12h"),
+            ("90d", "retention 90days"),
+            ("1000h", "retention 41days 16h"),
+            ("365d", "retention 365days"),
+        ] {
+            assert_eq!(parse_retention(flag).map(retention_text).as_deref(), Ok(expected));
+        }
+    }
 
     #[test]
     fn pairs_have_two_names_and_weights_a_range() {
