@@ -10,7 +10,9 @@ use tempfile::TempDir;
 
 use crate::support::{Cluster, Node, wait_until};
 
-const RELEASES: [&str; 3] = ["490d8f9", "6a3a325", "09c4ff0"];
+const RELEASES: [&str; 4] = ["490d8f9", "6a3a325", "09c4ff0", "11fe90f"];
+/// The releases since 0.3.0, whose fixtures also use regions, the change feed, compression and another write quorum.
+const SINCE_REGIONS: &[&str] = RELEASES.split_at(3).1;
 /// The fields of a read that a backup preserves.
 pub(crate) const CONTENT: [&str; 5] = ["key", "value", "value_base64", "content_type", "type"];
 /// The further fields that a data directory preserves.
@@ -62,6 +64,13 @@ fn assert_indexed(cluster: &Cluster) {
     assert_eq!(listed(&["keys", "--sorted"]), expected);
 }
 
+/// Checks that the layout still has the changes that `record_data.py` applied.
+fn assert_layout_changed(node: &Node) {
+    let layout = node.get("/api/v1/layout").json();
+    assert_eq!(layout["replication"], json!({ "n": 3, "r": 2, "w": 3 }));
+    assert_eq!(layout["feed_retention_s"], 365 * 86_400);
+}
+
 fn opens_whole_and_upgrades(state: &str) {
     let fields = [&CONTENT[..], &VERSION].concat();
     for (release, root) in RELEASES.map(|release| (release, unpack(release))) {
@@ -72,9 +81,13 @@ fn opens_whole_and_upgrades(state: &str) {
             let mut cluster = Cluster::start_with(3, &flags, |node| node.directory = fixture.join(&node.id));
             let node = &cluster.nodes[0];
             assert_reads(node, &fixture, &fields);
-            assert_eq!(node.get("/api/v1/keys?order=key").code(), "upgrade_unfinished");
-            let change = json!({ "replication": { "r": 3 } });
-            assert_eq!(node.post("/api/v1/layout/plan", &change).code(), "upgrade_unfinished");
+            if SINCE_REGIONS.contains(&release) {
+                assert_layout_changed(node);
+            } else {
+                assert_eq!(node.get("/api/v1/keys?order=key").code(), "upgrade_unfinished");
+                let change = json!({ "replication": { "r": 3 } });
+                assert_eq!(node.post("/api/v1/layout/plan", &change).code(), "upgrade_unfinished");
+            }
             wait_until("the upgrade finishes", || node.cli(&["upgrade", "finish"]).is_ok());
             wait_until("a strong key is written", || node.cli(&["strong", "put", "upgraded", "1"]).is_ok());
             cluster.nodes.iter_mut().for_each(Node::kill);
@@ -94,6 +107,29 @@ fn stopped_clusters_open_whole_and_upgrade() {
 #[test]
 fn killed_clusters_open_whole_and_upgrade() {
     opens_whole_and_upgrades("killed");
+}
+
+#[test]
+fn outboxes_open_whole_and_drain() {
+    for release in SINCE_REGIONS {
+        println!("release {release}");
+        let root = unpack(release);
+        let fixture = root.path().join("regions");
+        let [mut eu, mut peer, mut us] = ["eu-1", "eu-2", "us-1"].map(|id| {
+            let mut node = Node::new(root.path(), id, &["--region", &id[..2]]);
+            node.directory = fixture.join(id);
+            node
+        });
+        let seeds = [eu.address()];
+        eu.start(&seeds);
+        peer.start_and_wait(&seeds);
+        let pending_keys = || [&eu, &peer].map(|node| node.metric(r#"quorate_region_pending_keys{region="us"}"#));
+        // The new generation writes seven new keys and three CRDTs, overwrites one key and deletes another.
+        wait_until("the outboxes are loaded", || pending_keys() == [12, 12]);
+        us.start_and_wait(&seeds);
+        wait_until("the outboxes drain", || pending_keys() == [0, 0]);
+        assert_reads(&us, &fixture, &[&CONTENT[..], &VERSION].concat());
+    }
 }
 
 #[test]

@@ -3,7 +3,7 @@
 
 pub(crate) mod data;
 
-use crate::support::Cluster;
+use crate::support::{Cluster, wait_until};
 
 #[rustfmt::skip]
 #[allow(warnings, reason = "generated, or frozen at its release")]
@@ -27,14 +27,26 @@ mod v09c4ff0 {
     pub(super) mod program;
 }
 
+#[rustfmt::skip]
+#[allow(warnings, reason = "generated, or frozen at its release")]
+mod v11fe90f {
+    mod client_api;
+    mod core_api;
+    pub(super) mod program;
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn the_client_programs_of_every_release_work() {
     let cluster = Cluster::start(1, &[]);
     cluster.wait_voters();
+    wait_until("the feed is enabled", || {
+        cluster.nodes[0].cli(&["layout", "apply", "--feed-retention", "1h", "--yes"]).is_ok()
+    });
     let endpoint = cluster.nodes[0].address();
     v490d8f9::program::client(&endpoint).await.expect("490d8f9");
     v6a3a325::program::client(&endpoint).await.expect("6a3a325");
     v09c4ff0::program::client(&endpoint).await.expect("09c4ff0");
+    v11fe90f::program::client(&endpoint).await.expect("11fe90f");
 }
 
 #[test]
@@ -42,4 +54,5 @@ fn the_core_programs_of_every_release_work() {
     v490d8f9::program::core();
     v6a3a325::program::core();
     v09c4ff0::program::core();
+    v11fe90f::program::core();
 }

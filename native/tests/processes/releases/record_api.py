@@ -54,10 +54,11 @@ class Api:
         return f" {{ {', '.join(names)} }}"
 
     def methods(self, impls: list[int | None]) -> Iterator[str]:
-        """Yields the associated items that can be named without type arguments."""
+        """Yields the associated items that can be named without type arguments, and need no further bounds."""
         for block in (item["inner"]["impl"] for item in self.items(impls)):
             for member in self.items(block["items"]) if block["trait"] is None else []:
-                if not type_parameters(member["inner"].get("function")):
+                function = member["inner"].get("function")
+                if not (function and (type_parameters(function) or function["generics"]["where_predicates"])):
                     yield member["name"]
 
     def probe(self, name: str, item: Item) -> Iterator[str]:
