@@ -3,7 +3,7 @@
 
 pub(crate) mod data;
 
-use crate::support::{Cluster, wait_until};
+use crate::support::{Cluster, TIMEOUT, wait_until};
 
 #[rustfmt::skip]
 #[allow(warnings, reason = "generated, or frozen at its release")]
@@ -39,14 +39,15 @@ mod v11fe90f {
 async fn the_client_programs_of_every_release_work() {
     let cluster = Cluster::start(1, &[]);
     cluster.wait_voters();
-    wait_until("the feed is enabled", || {
-        cluster.nodes[0].cli(&["layout", "apply", "--feed-retention", "1h", "--yes"]).is_ok()
-    });
     let endpoint = cluster.nodes[0].address();
     v490d8f9::program::client(&endpoint).await.expect("490d8f9");
     v6a3a325::program::client(&endpoint).await.expect("6a3a325");
     v09c4ff0::program::client(&endpoint).await.expect("09c4ff0");
-    v11fe90f::program::client(&endpoint).await.expect("11fe90f");
+    wait_until("the feed is enabled", || {
+        cluster.nodes[0].cli(&["layout", "apply", "--feed-retention", "1h", "--yes"]).is_ok()
+    });
+    let program = tokio::time::timeout(TIMEOUT, v11fe90f::program::client(&endpoint));
+    program.await.expect("the feed reports the changes").expect("11fe90f");
 }
 
 #[test]
