@@ -128,13 +128,18 @@ def has_command(binary: str, name: str) -> bool:
     return f"\n  {name} " in subprocess.check_output([binary, "--help"], text=True)
 
 
+def has_flag(binary: str, flag: str) -> bool:
+    return f" {flag} " in subprocess.check_output([binary, "serve", "--help"], text=True)
+
+
 def record(cluster: Cluster, engine: str, ending: signal.Signals) -> None:
     has_strong, has_redis, has_feed = (has_command(cluster.binary, name) for name in ["strong", "counter", "changes"])
+    compression = ["--storage-compression=lz4"] if has_flag(cluster.binary, "--storage-compression") else []
     prefixes = [EVENTUAL, STRONG] if has_strong else [EVENTUAL]
 
     def start() -> None:
         for number, port in enumerate(PORTS, 1):
-            flags = [f"--storage={engine}", "--strategy=last:=lww", *(["--storage-compression=lz4"] if has_feed else [])]
+            flags = [f"--storage={engine}", "--strategy=last:=lww", *compression]
             flags += [f"{flag}={port + offset}" for flag, offset in REDIS_OFFSETS.items() if has_redis]
             cluster.start(f"node-{number}", port, flags)
         for port in PORTS:
@@ -198,7 +203,7 @@ if __name__ == "__main__":
         for state, ending in [("stopped", signal.SIGTERM), ("killed", signal.SIGKILL)]:
             for engine in ["lsm", "btree"]:
                 record(Cluster(release, Path(scratch, f"{state}-{engine}")), engine, ending)
-        if has_command(release, "changes"):
+        if has_flag(release, "--region"):
             record_regions(Cluster(release, Path(scratch, "regions")))
         for directory in Path(scratch).iterdir():
             archive.add(directory, directory.name)

@@ -1,7 +1,10 @@
 //! Uses what 11fe90f added to the client and the core.
 
 use quorate_client::{Client, Feed, FeedEvent};
+use quorate_core::prefetch::Prefetch;
+use quorate_core::shard::Shard;
 use quorate_core::sim::{Mode, REGION_SEEDS, Schedule};
+use quorate_core::strong::Strong;
 
 type Error = Box<dyn std::error::Error>;
 
@@ -33,4 +36,10 @@ pub(crate) async fn client(endpoint: &str) -> Result<(), Error> {
 
 pub(crate) fn core() {
     assert_eq!(Schedule::swarm(REGION_SEEDS.start, Mode::Crdt).judge().violations, []);
+}
+
+/// `core_api.rs` omits methods with a `where` clause.
+fn enable_prefetch<S: Prefetch>(shard: &mut Shard<S>, strong: &mut Strong<S>) {
+    shard.enable_prefetch();
+    strong.enable_prefetch();
 }
