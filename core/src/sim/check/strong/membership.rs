@@ -34,6 +34,8 @@ pub(crate) struct Members {
     departed: BTreeMap<NodeId, Time>,
     /// The replica of each process after its last step, with the number of that process.
     replicas: BTreeMap<HostIndex, (u64, GroupId, RaftMemberId)>,
+    /// The highest commit index that was ahead of the applied log, with its group and its configuration.
+    committed: Option<(GroupId, Index, RaftConfiguration)>,
     /// The log that live nodes held when an operator last requested a force.
     held: Option<Held>,
     /// True once an operator has requested a force.
@@ -107,6 +109,7 @@ impl Members {
         host: HostIndex,
     ) {
         let Some(strong) = cluster.hosts[host].strong() else { return };
+        self.note_commit(log, &cluster.hosts[host]);
         let boot = cluster.hosts[host].boot;
         let replica = strong.replica().map(|(group, member_id)| (boot, group, member_id));
         let before = self.replicas.get(&host).copied();
@@ -117,7 +120,7 @@ impl Members {
         self.replicas.extend(replica.map(|replica| (host, replica)));
         let Some((_, group, member_id)) = before.filter(|(of, ..)| *of == boot) else { return };
         let is_replaced = self.was_forced && strong.status().group != Some(group);
-        let is_needed = log.group == Some(group) && log.configuration.node(member_id).is_some();
+        let is_needed = log.group == Some(group) && self.committed_configuration(log).1.node(member_id).is_some();
         let exemptions = [
             (Exemption::ForcedRecovery, is_replaced),
             (Exemption::SuspectReplica, conditions.doubtful.contains(&member_id)),
@@ -126,6 +129,25 @@ impl Members {
             let detail =
                 format!("{} dropped its replica, although no committed entry removed it", cluster.host_name(host));
             checker.breaks(Invariant::StrongReplicasAreKept, cluster.now, detail);
+        }
+    }
+
+    /// Records what a replica has committed but no node has applied yet, for example because of a slow read.
+    fn note_commit(&mut self, log: &Log, host: &Host) {
+        let Some(((group, _), raft)) = host.strong().and_then(|it| it.replica().zip(it.raft())) else { return };
+        let index = raft.commit_index();
+        if log.group == Some(group) && index > self.committed_configuration(log).0 {
+            self.committed = Some((group, index, raft.log().configuration_at(index).clone()));
+        }
+    }
+
+    /// Returns the highest commit index of the group that serves clients, and the configuration at that index.
+    fn committed_configuration<'a>(&'a self, log: &'a Log) -> (Index, &'a RaftConfiguration) {
+        match &self.committed {
+            Some((group, index, configuration)) if log.group == Some(*group) && *index > log.applied => {
+                (*index, configuration)
+            }
+            _ => (log.applied, &log.configuration),
         }
     }
 
