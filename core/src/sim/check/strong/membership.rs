@@ -34,8 +34,10 @@ pub(crate) struct Members {
     departed: BTreeMap<NodeId, Time>,
     /// The replica of each process after its last step, with the number of that process.
     replicas: BTreeMap<HostIndex, (u64, GroupId, RaftMemberId)>,
-    /// The highest commit index that was ahead of the applied log, with its group and its configuration.
-    committed: Option<(GroupId, Index, RaftConfiguration)>,
+    /// The highest commit index that a replica of each group has had.
+    committed: BTreeMap<GroupId, Index>,
+    /// The dropped replicas that are not checked yet.
+    dropped: Vec<Dropped>,
     /// The log that live nodes held when an operator last requested a force.
     held: Option<Held>,
     /// True once an operator has requested a force.
@@ -99,7 +101,9 @@ impl Members {
         }
     }
 
-    /// Checks that a node drops its replica only if no committed configuration includes it, or after a force.
+    /// Checks that a node drops its replica only if no committed configuration includes it, or after a force. The
+    /// verdict waits until the log is applied up to the commit index at the time of the drop: applying may lag, and a
+    /// node's commit index may be wrong.
     pub(super) fn check_replica(
         &mut self,
         cluster: &Cluster,
@@ -108,8 +112,25 @@ impl Members {
         conditions: &Conditions,
         host: HostIndex,
     ) {
+        self.note_replica(cluster, conditions, host);
+        self.dropped.retain(|dropped| log.group == Some(dropped.group));
+        for dropped in self.dropped.extract_if(.., |dropped| dropped.committed <= log.applied) {
+            let is_needed = log.configuration.node(dropped.member_id).is_some();
+            if is_needed && !checker.excuses.excuse_strong(&dropped.exemptions) {
+                let node = cluster.host_name(dropped.host);
+                let detail = format!("{node} dropped its replica, although no committed entry removed it");
+                checker.breaks(Invariant::StrongReplicasAreKept, cluster.now, detail);
+            }
+        }
+    }
+
+    /// Records the commit index of a node's replica, or that the node has dropped it.
+    fn note_replica(&mut self, cluster: &Cluster, conditions: &Conditions, host: HostIndex) {
         let Some(strong) = cluster.hosts[host].strong() else { return };
-        self.note_commit(log, &cluster.hosts[host]);
+        if let Some(((group, _), raft)) = strong.replica().zip(strong.raft()) {
+            let committed = self.committed.entry(group).or_default();
+            *committed = raft.commit_index().max(*committed);
+        }
         let boot = cluster.hosts[host].boot;
         let replica = strong.replica().map(|(group, member_id)| (boot, group, member_id));
         let before = self.replicas.get(&host).copied();
@@ -119,36 +140,12 @@ impl Members {
         self.replicas.remove(&host);
         self.replicas.extend(replica.map(|replica| (host, replica)));
         let Some((_, group, member_id)) = before.filter(|(of, ..)| *of == boot) else { return };
-        let is_replaced = self.was_forced && strong.status().group != Some(group);
-        let is_needed = log.group == Some(group) && self.committed_configuration(log).1.node(member_id).is_some();
         let exemptions = [
-            (Exemption::ForcedRecovery, is_replaced),
+            (Exemption::ForcedRecovery, self.was_forced && strong.status().group != Some(group)),
             (Exemption::SuspectReplica, conditions.doubtful.contains(&member_id)),
         ];
-        if is_needed && !checker.excuses.excuse_strong(&exemptions) {
-            let detail =
-                format!("{} dropped its replica, although no committed entry removed it", cluster.host_name(host));
-            checker.breaks(Invariant::StrongReplicasAreKept, cluster.now, detail);
-        }
-    }
-
-    /// Records what a replica has committed but no node has applied yet, for example because of a slow read.
-    fn note_commit(&mut self, log: &Log, host: &Host) {
-        let Some(((group, _), raft)) = host.strong().and_then(|it| it.replica().zip(it.raft())) else { return };
-        let index = raft.commit_index();
-        if log.group == Some(group) && index > self.committed_configuration(log).0 {
-            self.committed = Some((group, index, raft.log().configuration_at(index).clone()));
-        }
-    }
-
-    /// Returns the highest commit index of the group that serves clients, and the configuration at that index.
-    fn committed_configuration<'a>(&'a self, log: &'a Log) -> (Index, &'a RaftConfiguration) {
-        match &self.committed {
-            Some((group, index, configuration)) if log.group == Some(*group) && *index > log.applied => {
-                (*index, configuration)
-            }
-            _ => (log.applied, &log.configuration),
-        }
+        let committed = self.committed.get(&group).copied().unwrap_or_default();
+        self.dropped.push(Dropped { host, group, member_id, committed, exemptions });
     }
 
     /// Records an operator's force request, and the longest log among the owners that the node can reach.
@@ -183,6 +180,16 @@ impl Members {
         let (node, upto) = (cluster.host_name(held.host), held.upto);
         Some(format!("a force erased the entries from {index} on, although {node} held them up to {upto}"))
     }
+}
+
+/// A replica that its node has dropped, with the group's commit index and the exemptions at that time.
+#[derive(Clone, Copy, Debug)]
+struct Dropped {
+    host: HostIndex,
+    group: GroupId,
+    member_id: RaftMemberId,
+    committed: Index,
+    exemptions: [(Exemption, bool); 2],
 }
 
 /// The entries that a force must keep.
