@@ -2,9 +2,7 @@
 
 use std::time::Duration;
 
-use quorate_core::sim::gossip::{
-    Quantiles, Quiet, Setting, absence, heal, list, quiet, rounds_until_all, stalls, turnover,
-};
+use quorate_core::sim::gossip::{Quantiles, Quiet, Setting, absence, heal, quiet, rounds_until_all, stalls, turnover};
 
 const SECOND: Duration = Duration::from_secs(1);
 
@@ -95,12 +93,4 @@ fn a_member_rejoins_automatically_after_a_long_isolation() {
 fn the_same_seed_gives_the_same_run() {
     assert_eq!(quiet(setting(30, 10, 7), 30 * SECOND), quiet(setting(30, 10, 7), 30 * SECOND));
     assert_ne!(quiet(setting(30, 10, 7), 30 * SECOND), quiet(setting(30, 10, 8), 30 * SECOND));
-}
-
-#[test]
-fn a_list_of_a_hundred_members_uses_little_memory() {
-    let mut kept = None;
-    let used = allocation_counter::measure(|| kept = Some(list(100, 0)));
-    assert!(kept.is_some());
-    assert!(used.bytes_max <= 1_000_000, "{} bytes; 10 MB are allowed", used.bytes_max);
 }

@@ -34,3 +34,7 @@ mod versions;
 mod voters;
 mod voting;
 mod world;
+
+/// The simulator makes many small allocations.
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;

@@ -340,3 +340,16 @@ fn envelope_bytes() -> u64 {
     let envelope = Envelope { cluster: Some(ClusterId(u128::MAX)), cause: None, trace: None, message };
     wire_bytes(&envelope) - inside + FRAME_HEAD_BYTES
 }
+
+#[cfg(test)]
+mod tests {
+    use super::list;
+
+    #[test]
+    fn a_list_of_a_hundred_members_uses_little_memory() {
+        let mut kept = None;
+        let used = allocation_counter::measure(|| kept = Some(list(100, 0)));
+        assert!(kept.is_some());
+        assert!(used.bytes_max <= 1_000_000, "{} bytes; 10 MB are allowed", used.bytes_max);
+    }
+}
