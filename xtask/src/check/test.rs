@@ -7,7 +7,7 @@
 use std::env;
 use std::ffi::OsString;
 use std::fs;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::{Command, ExitCode};
 use std::thread;
 use std::time::Duration;
@@ -131,9 +131,10 @@ const FOR_EACH_CHANGE: [Step; 9] = [
     Step::Smoke,
     Step::Clippy,
 ];
-/// Steps that are CPU-bound, are never skipped, and share few build artefacts with the others. The one that can use all
-/// cores comes last, because it may end up running alone.
-const IN_BACKGROUND: [Step; 4] = [Step::Clippy, Step::Doc, Step::Cross, Step::Unit];
+/// Steps that are CPU-bound, are never skipped, and share few build artefacts with the others.
+const IN_BACKGROUND: [Step; 3] = [Step::Clippy, Step::Doc, Step::Cross];
+/// The step that runs beside the rest of the background steps, which mostly use a single core.
+const BESIDE_BACKGROUND: Step = Step::Unit;
 /// Steps that other load would make flaky.
 const UNDISTURBED: [Step; 2] = [Step::Smoke, Step::Browser];
 
@@ -141,18 +142,19 @@ fn run_all(workspace: &Workspace, progress: &mut Progress) -> Result<()> {
     // Two rustup processes must not run at once. A step that lacks its target reports that itself.
     let _ = tools::ensure_wasm_target(progress).and_then(|()| cross::install(progress));
     let xtask = this_binary()?;
-    let command = |step: Step| {
+    let command = |step: Step, target: &Path| {
         let mut command = background::nice(&xtask);
-        command.args(["test", "--only", &step.name()]).env_remove(BUILD_SECONDS);
-        // Cargo locks its target directory while it builds.
-        command.env("CARGO_TARGET_DIR", workspace.target().join("background"));
+        command.args(["test", "--only", &step.name()]).env_remove(BUILD_SECONDS).env("CARGO_TARGET_DIR", target);
         (step.name(), command)
     };
-    let background = Background::start(IN_BACKGROUND.map(command).into());
+    // Cargo locks its target directory while it builds.
+    let target = workspace.target().join("background");
+    let background = Background::start(IN_BACKGROUND.map(|step| command(step, &target)).into());
     progress.log(&format!("in the background: {}", IN_BACKGROUND.map(Step::name).join(", ")));
-    let others =
-        Step::value_variants().iter().filter(|step| !IN_BACKGROUND.contains(step) && !UNDISTURBED.contains(step));
-    others.for_each(|step| step.check(workspace, progress));
+    let is_next =
+        |step: &&Step| !IN_BACKGROUND.contains(step) && **step != BESIDE_BACKGROUND && !UNDISTURBED.contains(step);
+    Step::value_variants().iter().filter(is_next).for_each(|step| step.check(workspace, progress));
+    Background::start(vec![command(BESIDE_BACKGROUND, workspace.target())]).finish(progress);
     background.finish(progress);
     UNDISTURBED.into_iter().for_each(|step| step.check(workspace, progress));
     Ok(())
@@ -213,8 +215,8 @@ impl Step {
             Self::Cluster => cluster(workspace, progress),
             Self::Wasm => wasm(workspace, progress),
             Self::Sim => sim::slice(workspace, progress),
-            Self::Smoke => browser(workspace, progress, |name| name == "smoke.test.mjs"),
-            Self::Browser => browser(workspace, progress, |name| name != "smoke.test.mjs"),
+            Self::Smoke => browser(workspace, progress, true),
+            Self::Browser => browser(workspace, progress, false),
             Self::Generated => generated_clients::check(workspace, progress),
             Self::Failover => redis_failover::check(workspace, progress),
             Self::Torture => torture::slice(workspace, progress),
@@ -227,6 +229,9 @@ impl Step {
 /// Unit tests simulate little, so a less optimised core saves more build time than it costs in run time.
 const CORE_FOR_UNITS: &str = "--config=profile.test.package.quorate-core.opt-level=1";
 
+/// The server's unit tests compile it a second time, and are too short to repay its optimisation.
+const SERVER_FOR_UNITS: &str = "--config=profile.test.package.quorate.opt-level=0";
+
 /// Returns the command that runs the core's unit tests.
 pub(crate) fn core_units(workspace: &Workspace) -> Command {
     let mut tests = workspace.cargo();
@@ -236,7 +241,8 @@ pub(crate) fn core_units(workspace: &Workspace) -> Command {
 
 /// Runs the unit tests of the other packages, reusing the core that the protocol tests built.
 fn packages(workspace: &Workspace) -> Result<Outcome> {
-    command::run(workspace.cargo().arg("test").args(TEST_PACKAGES).arg("--lib")).map(|()| Outcome::Passed)
+    command::run(workspace.cargo().args(["test", SERVER_FOR_UNITS, "--lib"]).args(TEST_PACKAGES))
+        .map(|()| Outcome::Passed)
 }
 
 /// Returns the command that runs the core's integration tests.
@@ -326,8 +332,8 @@ fn wasm(workspace: &Workspace, progress: &mut Progress) -> Result<Outcome> {
     command::run(&mut tests).map(|()| Outcome::Passed)
 }
 
-/// Runs the browser test files whose names satisfy `is_wanted`.
-fn browser(workspace: &Workspace, progress: &mut Progress, is_wanted: impl Fn(&str) -> bool) -> Result<Outcome> {
+/// Runs the smoke test, or else all other browser tests.
+fn browser(workspace: &Workspace, progress: &mut Progress, is_smoke: bool) -> Result<Outcome> {
     let (node, chromium) = match tools::node().and_then(|node| Ok((node, tools::chromium(progress)?))) {
         Ok(found) => found,
         Err(missing) => return tools::skip_or_fail(progress, &missing),
@@ -340,17 +346,19 @@ fn browser(workspace: &Workspace, progress: &mut Progress, is_wanted: impl Fn(&s
     // By default Node leaves one core free, but a browser is idle half of the time.
     tests.arg("--test").arg(format!("--test-concurrency={}", thread::available_parallelism()?));
     let mut files = test_files(&workspace.browser_tests())?;
-    files.retain(|file| file.file_name().is_some_and(|name| is_wanted(&name.to_string_lossy())));
+    files.retain(|file| file.ends_with("smoke.test.mjs") == is_smoke);
     tests.args(files).current_dir(workspace.root());
     tests.env("CHROMIUM", chromium);
     tests.env("QUORATE_BINARY", server).env("QUORATE_PAGE", page);
-    tests.env("QUORATE_PACKAGE", js_package::for_tests(workspace)?);
-    tests.env("QUORATE_COMPONENTS", components::for_tests(workspace)?);
+    if !is_smoke {
+        tests.env("QUORATE_PACKAGE", js_package::for_tests(workspace)?);
+        tests.env("QUORATE_COMPONENTS", components::for_tests(workspace)?);
+    }
     command::run(&mut tests).map(|()| Outcome::Passed)
 }
 
 /// Returns the sorted `*.test.mjs` files of a directory. Node's own test discovery differs between versions.
-fn test_files(directory: &std::path::Path) -> Result<Vec<PathBuf>> {
+fn test_files(directory: &Path) -> Result<Vec<PathBuf>> {
     let entries = fs::read_dir(directory).with_context(|| format!("cannot list {}", directory.display()))?;
     let mut files = Vec::new();
     for entry in entries {
