@@ -1,7 +1,7 @@
 //! The HTTP API of a single node: its responses and its rejections. No input may take the node down.
 
-use std::io::{Read as _, Write as _};
-use std::net::TcpStream;
+use std::io::{ErrorKind, Read as _, Write as _};
+use std::net::{Shutdown, TcpStream};
 use std::time::Duration;
 
 use crate::support::http::{Response, send_bytes};
@@ -544,25 +544,32 @@ fn framed(content: &[u8]) -> Vec<u8> {
     frame
 }
 
+/// Reads until the server closes the connection. It resets the connection if it leaves bytes unread.
+#[track_caller]
+fn read_until_closed(mut stream: TcpStream) -> String {
+    let mut rest = Vec::new();
+    if let Err(error) = stream.read_to_end(&mut rest) {
+        assert!(matches!(error.kind(), ErrorKind::ConnectionReset | ErrorKind::ConnectionAborted), "{error}");
+    }
+    String::from_utf8_lossy(&rest).into_owned()
+}
+
 #[test]
 fn a_misbehaving_peer_is_disconnected_with_a_reason_where_possible() {
     let single = SingleNode::start(&[]);
     let node = &single.node;
-    let closed = |mut stream: TcpStream| {
-        let mut rest = Vec::new();
-        // A reset also counts as closed.
-        let _ = stream.read_to_end(&mut rest);
-        rest
-    };
-    for first in [framed(b"nonsense"), vec![255; 64], framed(&[0, 9, 1, 2, 3]), vec![0, 0, 0, 200, 1]] {
+    let send = |bytes: &[u8]| {
         let mut stream = peer_connection(node.port);
-        stream.write_all(&first).expect("writes");
-        stream.shutdown(std::net::Shutdown::Write).expect("shuts");
-        let response = String::from_utf8_lossy(&closed(stream)).into_owned();
-        if first == framed(&[0, 9, 1, 2, 3]) {
-            assert!(response.contains("version 9") && response.contains("version 2"), "{response}");
-        }
-    }
+        stream.write_all(bytes).expect("writes");
+        stream
+    };
+    read_until_closed(send(&framed(b"nonsense")));
+    read_until_closed(send(&[255; 64]));
+    let response = read_until_closed(send(&framed(&[0, 9, 1, 2, 3])));
+    assert!(response.contains("version 9") && response.contains("version 2"), "{response}");
+    let truncated = send(&[0, 0, 0, 200, 1]);
+    truncated.shutdown(Shutdown::Write).expect("the server waits for the rest of the frame");
+    read_until_closed(truncated);
     // A valid handshake (version 2; cluster, node, instance, address, lane, nonce, no secret), then an invalid message.
     let mut hello = vec![0, 2];
     for text in ["quorate", "stranger"] {
@@ -575,12 +582,11 @@ fn a_misbehaving_peer_is_disconnected_with_a_reason_where_possible() {
     // The last two address a shard and the strong keys, whose own threads detect that the rest is malformed.
     let malformed = [&[255; 1_000][..], &[0, 0, 0, 0], &[0, 0, 0, 1, 5, 127], &[0, 0, 0, 2, 127]].map(framed);
     for message in malformed.into_iter().chain([u32::MAX.to_be_bytes().to_vec()]) {
-        let mut stream = peer_connection(node.port);
-        stream.write_all(&framed(&hello)).expect("writes");
+        let mut stream = send(&framed(&hello));
         let mut length = [0; 4];
         stream.read_exact(&mut length).expect("a handshake");
         stream.write_all(&message).expect("writes");
-        closed(stream);
+        read_until_closed(stream);
     }
     eventually("the malformed messages are counted", TIMEOUT, || {
         (node.get("/status").json()["messages"]["malformed"].as_u64() >= Some(4)).then_some(())
