@@ -9,10 +9,11 @@ use core::time::Duration;
 
 use super::conditions::Conditions;
 use super::log::Log;
+use super::removal::Removal;
 use crate::id::{ClusterId, GroupId, NodeId, RaftMemberId};
 use crate::layout::Rings;
 use crate::node::Node;
-use crate::raft::{Entry, Index, RaftConfiguration};
+use crate::raft::{Entry, Index, LogId, RaftConfiguration};
 use crate::sim::check::checker::Checker;
 use crate::sim::check::exemption::Exemption;
 use crate::sim::check::invariant::Invariant;
@@ -34,8 +35,8 @@ pub(crate) struct Members {
     departed: BTreeMap<NodeId, Time>,
     /// The replica of each process after its last step, with the number of that process.
     replicas: BTreeMap<HostIndex, (u64, GroupId, RaftMemberId)>,
-    /// The highest commit index that a replica of each group has had.
-    committed: BTreeMap<GroupId, Index>,
+    /// The last entry that a replica of each group has considered committed.
+    committed: BTreeMap<GroupId, LogId>,
     /// The dropped replicas that are not checked yet.
     dropped: Vec<Dropped>,
     /// The log that live nodes held when an operator last requested a force.
@@ -101,9 +102,7 @@ impl Members {
         }
     }
 
-    /// Checks that a node drops its replica only if no committed configuration includes it, or after a force. The
-    /// verdict waits until the log is applied up to the commit index at the time of the drop: applying may lag, and a
-    /// node's commit index may be wrong.
+    /// Checks that a node drops its replica only if no committed configuration includes it, or after a force.
     pub(super) fn check_replica(
         &mut self,
         cluster: &Cluster,
@@ -112,24 +111,27 @@ impl Members {
         conditions: &Conditions,
         host: HostIndex,
     ) {
-        self.note_replica(cluster, conditions, host);
+        self.note_replica(cluster, log, conditions, host);
         self.dropped.retain(|dropped| log.group == Some(dropped.group));
-        for dropped in self.dropped.extract_if(.., |dropped| dropped.committed <= log.applied) {
-            let is_needed = log.configuration.node(dropped.member_id).is_some();
-            if is_needed && !checker.excuses.excuse_strong(&dropped.exemptions) {
+        self.dropped.retain_mut(|dropped| {
+            let Some(was_removed) = dropped.removal.verdict(log) else { return true };
+            if !was_removed && !checker.excuses.excuse_strong(&dropped.exemptions) {
                 let node = cluster.host_name(dropped.host);
                 let detail = format!("{node} dropped its replica, although no committed entry removed it");
                 checker.breaks(Invariant::StrongReplicasAreKept, cluster.now, detail);
             }
-        }
+            false
+        });
     }
 
     /// Records the commit index of a node's replica, or that the node has dropped it.
-    fn note_replica(&mut self, cluster: &Cluster, conditions: &Conditions, host: HostIndex) {
+    fn note_replica(&mut self, cluster: &Cluster, log: &Log, conditions: &Conditions, host: HostIndex) {
         let Some(strong) = cluster.hosts[host].strong() else { return };
-        if let Some(((group, _), raft)) = strong.replica().zip(strong.raft()) {
+        if let Some(((group, _), raft)) = strong.replica().zip(strong.raft())
+            && let Some(term) = raft.log().term(raft.commit_index())
+        {
             let committed = self.committed.entry(group).or_default();
-            *committed = raft.commit_index().max(*committed);
+            *committed = LogId { term, index: raft.commit_index() }.max(*committed);
         }
         let boot = cluster.hosts[host].boot;
         let replica = strong.replica().map(|(group, member_id)| (boot, group, member_id));
@@ -145,7 +147,8 @@ impl Members {
             (Exemption::SuspectReplica, conditions.doubtful.contains(&member_id)),
         ];
         let committed = self.committed.get(&group).copied().unwrap_or_default();
-        self.dropped.push(Dropped { host, group, member_id, committed, exemptions });
+        let removal = Removal::new(member_id, committed, log);
+        self.dropped.push(Dropped { host, group, removal, exemptions });
     }
 
     /// Records an operator's force request, and the longest log among the owners that the node can reach.
@@ -182,13 +185,12 @@ impl Members {
     }
 }
 
-/// A replica that its node has dropped, with the group's commit index and the exemptions at that time.
+/// A replica that its node has dropped, with the exemptions at that time.
 #[derive(Clone, Copy, Debug)]
 struct Dropped {
     host: HostIndex,
     group: GroupId,
-    member_id: RaftMemberId,
-    committed: Index,
+    removal: Removal,
     exemptions: [(Exemption, bool); 2],
 }
 

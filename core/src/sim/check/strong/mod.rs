@@ -9,6 +9,7 @@ mod expiry;
 mod log;
 pub(super) mod membership;
 mod programs;
+mod removal;
 mod responses;
 #[cfg(test)]
 mod tests;
