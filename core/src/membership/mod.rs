@@ -327,6 +327,14 @@ impl Membership {
         self.depart(now, State::Left, out);
     }
 
+    /// Like [`Self::leave`], and names the layout, by epoch and version, to whose owners this node has handed off.
+    pub(crate) fn leave_under(&mut self, now: Time, layout: (u32, u64), out: &mut Effects) {
+        if self.stage != Stage::Gone {
+            self.members.update_own(|own| own.set_left_under(layout));
+        }
+        self.leave(now, out);
+    }
+
     /// Returns all records, including this node's: the state to send to a joining node, or to persist.
     #[must_use]
     pub fn push_pull_state(&self) -> Vec<Member> {

@@ -104,7 +104,8 @@ impl<S: Storage> Node<S> {
     /// sends none. A process that starts with it joins as a new store.
     pub(super) fn leave_now(&mut self) {
         let mut effects = membership::Effects::default();
-        self.membership.leave(self.context.now(), &mut effects);
+        let layout = self.rings().id;
+        self.membership.leave_under(self.context.now(), (layout.epoch, layout.version), &mut effects);
         self.rejoin_as_new_store("this store has left permanently");
         self.apply_membership_effects(effects);
         self.context.effects.event_as_cause(|| EventKind::Left);
