@@ -121,8 +121,8 @@ impl Member {
         self.tags.get(Self::REGION_TAG).map_or_else(|| Some(Region::default()), |name| Region::new(name).ok())
     }
 
-    /// Records the epoch and version of the layout under which the member leaves. If there is no room for another tag,
-    /// it replaces the last one.
+    /// Records the epoch and version of the layout under which the member leaves. If it has the maximum number of
+    /// tags, this one replaces the last.
     pub(crate) fn set_left_under(&mut self, (epoch, version): (u32, u64)) {
         if self.tags.len() >= limits::TAGS_MAX {
             self.tags.pop_last();

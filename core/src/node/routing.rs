@@ -122,7 +122,7 @@ mod tests {
         };
         let mut member = of_older_release.clone();
         member.set_left_under((removed.id().epoch, removed.id().version));
-        assert!(member.check().is_ok(), "it had no room for another tag");
+        assert!(member.check().is_ok(), "it had the maximum number of tags");
         let cases = [
             ("the removal is unknown", Rings::settled(before.clone(), &cluster), false),
             ("its progress is unknown", Rings::between(before, removed.clone(), &cluster), false),
