@@ -185,6 +185,11 @@ impl History {
         self.active_chain().iter().map(|active| &active.layout)
     }
 
+    /// Returns the newest layout to which every slice has been rebalanced.
+    pub(crate) fn oldest_active(&self) -> LayoutId {
+        self.active_chain()[0].id
+    }
+
     fn active_chain(&self) -> &[Arc<Regional>] {
         let oldest = self.oldest_write_version();
         &self.chain[self.chain.partition_point(|active| active.id.version < oldest)..]
@@ -369,6 +374,18 @@ impl History {
         }
         *known = Tracker { turn: known.turn.saturating_add(1), ..report };
         true
+    }
+
+    /// Adopts a peer's report that every slice has been rebalanced to a layout, if that is in the chain. Returns `true`
+    /// if any slice advanced.
+    pub(crate) fn advance_to(&mut self, layout: LayoutId) -> bool {
+        let is_progress = self.active_chain()[1..].iter().any(|active| active.id == layout);
+        if is_progress {
+            for version in self.read_versions.iter_mut().chain(&mut self.write_versions) {
+                *version = (*version).max(layout.version);
+            }
+        }
+        is_progress
     }
 
     /// Advances every slice as far as the trackers allow. Returns `true` if any slice advanced.

@@ -111,29 +111,30 @@ pub enum MemberError {
 impl Member {
     /// The reserved tag in which a member announces its region.
     pub const REGION_TAG: &'static str = "quorate.region";
-    /// The reserved tag in which a member that leaves names its last layout, as `epoch.version`.
-    const LEFT_TAG: &'static str = "quorate.left";
+
+    /// Returns the first record of a live member with the store of `Role::plain`.
+    #[cfg(test)]
+    pub(crate) fn plain(name: &str) -> Self {
+        let role = crate::layout::Role::plain(name);
+        Self {
+            node: NodeId::new(name).expect("a valid name"),
+            address: Address::new("host:1").expect("a valid address"),
+            incarnation: 1,
+            state: State::Alive,
+            stopped: false,
+            actor: role.store,
+            boot: 1,
+            zone: role.zone,
+            weight: NonZeroU16::MIN,
+            tags: BTreeMap::new(),
+        }
+    }
 
     /// Returns the region that the member announces, or `None` if that is not a valid name. Once the member is an owner,
     /// the layout decides instead.
     #[must_use]
     pub fn region(&self) -> Option<Region> {
         self.tags.get(Self::REGION_TAG).map_or_else(|| Some(Region::default()), |name| Region::new(name).ok())
-    }
-
-    /// Records the epoch and version of the layout under which the member leaves. If it has the maximum number of
-    /// tags, this one replaces the last.
-    pub(crate) fn set_left_under(&mut self, (epoch, version): (u32, u64)) {
-        if self.tags.len() >= limits::TAGS_MAX {
-            self.tags.pop_last();
-        }
-        self.tags.insert(Self::LEFT_TAG.into(), alloc::format!("{epoch}.{version}"));
-    }
-
-    /// Returns the epoch and version of the layout under which the member left. Releases before 0.3.0 do not name it.
-    pub(crate) fn left_under(&self) -> Option<(u32, u64)> {
-        let (epoch, version) = self.tags.get(Self::LEFT_TAG)?.split_once('.')?;
-        epoch.parse().ok().zip(version.parse().ok())
     }
 
     /// Returns whether this record is newer than `other`: by incarnation, then by state. The order is total, so members

@@ -64,6 +64,7 @@ pub(crate) use suspicion::log2_fixed;
 
 use crate::config::Timing;
 use crate::id::{ActorId, NodeId};
+use crate::limits;
 use crate::rng::Rng;
 use crate::time::Time;
 use health::Health;
@@ -149,7 +150,7 @@ impl Membership {
             if member.node == name {
                 let above = member.incarnation.saturating_add(1).min(INCARNATION_MAX);
                 members.update_own(|own| own.incarnation = own.incarnation.max(above));
-            } else if !members.contains(&member.node) && members.len() < crate::limits::MEMBERS_MAX {
+            } else if !members.contains(&member.node) && members.len() < limits::MEMBERS_MAX {
                 let by = if member.state == State::Alive || member.stopped { &member.node } else { &name };
                 let by = by.clone();
                 members.insert(MemberEntry::new(member, by, Time::ZERO));
@@ -327,10 +328,15 @@ impl Membership {
         self.depart(now, State::Left, out);
     }
 
-    /// Like [`Self::leave`], and names the layout, by epoch and version, to whose owners this node has handed off.
-    pub(crate) fn leave_under(&mut self, now: Time, layout: (u32, u64), out: &mut Effects) {
+    /// Like [`Self::leave`], and sets a tag in the last record. If there is no room for it, it replaces the last tag.
+    pub(crate) fn leave_with_tag(&mut self, now: Time, name: &str, value: &str, out: &mut Effects) {
         if self.stage != Stage::Gone {
-            self.members.update_own(|own| own.set_left_under(layout));
+            self.members.update_own(|own| {
+                if own.tags.len() >= limits::TAGS_MAX {
+                    own.tags.pop_last();
+                }
+                own.tags.insert(name.into(), value.into());
+            });
         }
         self.leave(now, out);
     }

@@ -37,27 +37,38 @@ impl Departure {
         self.cleared = (self.cleared & !slices) | cleared;
     }
 
+    pub(super) fn start_leaving(&mut self, context: &mut Context<impl Storage>) {
+        if !core::mem::replace(&mut self.leaving, true) {
+            context.effects.event_as_cause(|| EventKind::Leaving);
+        }
+    }
+
     /// Starts leaving if a new layout removes this store, and cancels that if it no longer does.
     pub(super) fn on_layout(&mut self, context: &mut Context<impl Storage>, me: &Member, layout: &Layout) {
         self.cleared = 0;
         match exclusion(me, layout) {
-            Some(ExclusionReason::Removed) if self.was_owner && !self.leaving => {
-                self.leaving = true;
-                context.effects.event_as_cause(|| EventKind::Leaving);
-            }
+            Some(ExclusionReason::Removed) if self.was_owner => self.start_leaving(context),
             Some(_) => {}
             None => self.leaving = false,
         }
     }
 
-    /// Returns true if this store, which must be confirmed, has to rejoin as a new one. That waits until no active
-    /// layout names it, because until then other nodes may need to pull from it.
+    /// Returns true if this store, which must be confirmed, has to rejoin as a new one. That waits until it is no
+    /// longer a source.
     pub(super) fn must_rejoin(&mut self, me: &Member, history: &History) -> bool {
-        let names_me = |layout: &Layout| layout.role(&me.node).is_some_and(|role| role.store == me.actor);
-        let rejoins = exclusion(me, history.layout()).is_some() && !self.leaving && !history.active().any(names_me);
-        self.was_owner = !rejoins && (self.was_owner || names_me(history.layout()));
+        let rejoins = exclusion(me, history.layout()).is_some() && !self.leaving && !is_source(me, history);
+        self.was_owner = !rejoins && (self.was_owner || names(history.layout(), me));
         rejoins
     }
+}
+
+/// Returns true if an active layout names this store, so that other nodes may need to pull from it.
+pub(super) fn is_source(me: &Member, history: &History) -> bool {
+    history.active().any(|layout| names(layout, me))
+}
+
+fn names(layout: &Layout, me: &Member) -> bool {
+    layout.role(&me.node).is_some_and(|role| role.store == me.actor)
 }
 
 /// Returns why the layout excludes this store, or `None` if it does not.

@@ -9,7 +9,7 @@ use core::time::Duration;
 
 use super::context::Context;
 use super::layout_gossip::LayoutGossipQueue;
-use super::rows;
+use super::{left_members, rows};
 use crate::event::EventKind;
 use crate::hash::{Position, SLICES, Slice};
 use crate::id::{ActorId, Key, NodeId};
@@ -186,7 +186,7 @@ impl Layouts {
         let abandoned = self.abandoned(context.now(), membership, dead_since);
         planted!(context.bugs(), WaitForRemoved, abandoned = SortedMap::new());
         let gone = |node: &NodeId, store| membership.has_left(node, store) || abandoned.get(node) == Some(&store);
-        self.history.advance_slices(awaited, gone)
+        left_members::adopt_progress(&mut self.history, membership) | self.history.advance_slices(awaited, gone)
     }
 
     /// Returns the excluded nodes that have been dead for a long time, with their stores. Every former owner must

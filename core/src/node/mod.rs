@@ -33,6 +33,7 @@ mod join;
 mod layout_gossip;
 mod layout_requests;
 mod layouts;
+pub(crate) mod left_members;
 mod local_store;
 mod peer_stores;
 mod reconciler;

@@ -4,6 +4,7 @@
 use core::time::Duration;
 
 use super::context::Context;
+use super::left_members;
 use crate::id::NodeId;
 use crate::layout::{ChangeError, History, Layout, LayoutSnapshot};
 use crate::membership::{Membership, State};
@@ -74,12 +75,10 @@ pub(super) fn layout_snapshot(
     membership: &Membership,
     history: &History,
 ) -> LayoutSnapshot {
-    LayoutSnapshot {
-        history: history.clone(),
-        cluster: context.start.config.cluster.clone(),
-        down: other_owners(membership, history, |state| state == State::Dead),
-        left: other_owners(membership, history, |state| state == State::Left),
-    }
+    let handed_off = left_members::handed_off(&history.rings(), membership.records());
+    let absent = other_owners(membership, history, |state| !state.is_present());
+    let (left, down) = absent.into_iter().partition(|node| handed_off.contains_key(node));
+    LayoutSnapshot { history: history.clone(), cluster: context.start.config.cluster.clone(), down, left }
 }
 
 /// Returns the other owners of all active layouts whose state satisfies `is_wanted`.

@@ -6,13 +6,13 @@ use std::num::{NonZeroU8, NonZeroU16};
 use std::time::Duration;
 
 use quorate_core::config::Replication;
-use quorate_core::event::{Event, EventKind};
+use quorate_core::event::{Event, EventKind, MessageKind};
 use quorate_core::id::{Key, NodeId};
 use quorate_core::membership::State;
 use quorate_core::planted::PlantedBug;
 use quorate_core::sim::{
-    Action, ClientOperation, CrashEffect, DiskFault, LayoutChange, Mode, Network, RequestOptions, Schedule, Setting,
-    Step, World, node_name,
+    Action, ClientOperation, CrashEffect, DiskFault, LayoutChange, MessageFault, Mode, Network, RequestOptions,
+    Schedule, Setting, Step, World, node_name,
 };
 use quorate_core::time::Time;
 use quorate_core::view::{OutcomeView, ProcessState};
@@ -523,6 +523,68 @@ fn revert_late(setting: &Setting) {
         world.run_until(world.now() + Duration::from_millis(2));
     }
     assert!(late > 0, "some reverts came too late");
+}
+
+/// Only the leaving node receives the last progress reports, and its own are lost. With W = 1, the owners would pull from
+/// it under the layout before its removal.
+#[test]
+fn a_late_revert_completes_although_only_the_node_that_left_saw_its_removal_complete() {
+    let replication = Replication::new(3, 3, 1).expect("valid quorums");
+    let mut world = settled(&Setting { nodes: 4, replication, ..Setting::default() });
+    write_all(&mut world, 20, "A");
+    change(&mut world, "B", LayoutChange::Leave);
+    wait(&mut world, "the change is in progress", |world| owners(world).len() == 3);
+    let mut late = 0;
+    while process(&world, "B") != ProcessState::Stopped {
+        let mut reverted = world.clone();
+        if lose_layout_messages_until_left(&mut reverted, |_, to| *to != node("B")) {
+            change(&mut reverted, "D", LayoutChange::Revert);
+            lose_layout_messages_until_left(&mut reverted, |from, _| *from == node("B"));
+            wait(&mut reverted, "all agree", World::is_settled);
+            all_can_be_read(&mut reverted, 20, "A");
+            late += u32::from(reverted.view().ring.layout_version > world.view().ring.layout_version);
+        }
+        world.run_until(world.now() + Duration::from_millis(10));
+    }
+    assert!(late > 0, "some reverts came too late");
+}
+
+/// Drops the layout messages for which `is_lost(from, to)` holds, for three seconds at most. Returns true as soon as a
+/// node leaves.
+fn lose_layout_messages_until_left(world: &mut World, is_lost: impl Fn(&NodeId, &NodeId) -> bool) -> bool {
+    let (end, mut has_left) = (world.now() + Duration::from_secs(3), false);
+    drop(world.take_events());
+    while !has_left && world.step().is_some_and(|now| now < end) {
+        for Event { id, node, kind, .. } in world.take_events() {
+            has_left |= kind == EventKind::Left;
+            if matches!(kind, EventKind::Sent { to, message: MessageKind::Layout, .. } if is_lost(&node, &to)) {
+                world.apply(&Action::Message { sending: id, fate: MessageFault::Drop });
+            }
+        }
+    }
+    has_left
+}
+
+#[test]
+fn a_removed_node_that_restarts_and_is_told_to_leave_hands_off_first() {
+    for (n, r, w) in [(1, 1, 1), (3, 3, 1), (3, 2, 2)] {
+        let replication = Replication::new(n, r, w).expect("valid quorums");
+        let mut world = settled(&Setting { replication, ..Setting::default() });
+        write_all(&mut world, 20, "A");
+        let (latency, cut, loss_per_million) = (Duration::from_millis(500), false, 0);
+        for to in ["A", "C", "D", "E"].map(node) {
+            world.apply(&Action::Link { from: node("B"), to, cut, loss_per_million, latency });
+        }
+        change(&mut world, "A", LayoutChange::Remove { node: node("B") });
+        wait(&mut world, "the change is in progress", |world| owners(world).len() == 4);
+        world.run_until(world.now() + Duration::from_millis(100));
+        crash(&mut world, &["B"]);
+        world.apply(&Action::Restart { node: node("B") });
+        world.run_until(world.now() + Duration::from_millis(100));
+        change(&mut world, "B", LayoutChange::Leave);
+        wait(&mut world, "it has left", |world| world.is_settled() && process(world, "B") == ProcessState::Stopped);
+        all_can_be_read(&mut world, 20, "A");
+    }
 }
 
 #[test]

@@ -5,7 +5,7 @@ use crate::event::EventKind;
 use crate::id::NodeId;
 use crate::layout::{Layout, LayoutGossip, LayoutId, MergeOutcome};
 use crate::membership;
-use crate::node::{Node, Output};
+use crate::node::{Node, Output, left_members};
 use crate::storage::Storage;
 
 impl<S: Storage> Node<S> {
@@ -104,8 +104,7 @@ impl<S: Storage> Node<S> {
     /// sends none. A process that starts with it joins as a new store.
     pub(super) fn leave_now(&mut self) {
         let mut effects = membership::Effects::default();
-        let layout = self.rings().id;
-        self.membership.leave_under(self.context.now(), (layout.epoch, layout.version), &mut effects);
+        left_members::announce(&mut self.membership, self.context.now(), self.layouts.history(), &mut effects);
         self.rejoin_as_new_store("this store has left permanently");
         self.apply_membership_effects(effects);
         self.context.effects.event_as_cause(|| EventKind::Left);

@@ -7,7 +7,7 @@ use crate::id::{NodeId, Token};
 use crate::layout::{Change, ChangeError, ExclusionReason, Layout, PaxosMessage, PaxosPayload, Step};
 use crate::message::NodeMessage;
 use crate::node::layout_requests::{Wanted, respond};
-use crate::node::{LayoutRequest, Node, reconciler};
+use crate::node::{LayoutRequest, Node, departure, reconciler};
 use crate::planted::planted;
 use crate::storage::Storage;
 
@@ -46,6 +46,10 @@ impl<S: Storage> Node<S> {
     pub(super) fn on_leave_request(&mut self, token: Token) {
         let node = self.id().clone();
         let owns_nothing = self.context.has_cluster() && !self.layouts.newest().is_owner(&node);
+        if owns_nothing && departure::is_source(self.membership.me(), self.layouts.history()) {
+            // It was removed before this process started.
+            self.departure.start_leaving(&mut self.context);
+        }
         if self.departure.is_leaving() {
             respond(&mut self.context, token, Ok(self.layouts.id()));
         } else if owns_nothing && self.group.may_leave(&self.context) {

@@ -3,6 +3,8 @@
 use super::*;
 
 use crate::config::Replication;
+use crate::membership::{Member, State};
+use crate::node::left_members;
 
 /// Starts a cluster without `a` and writes a key that `a` will own. Returns the key, and the layout in which `a` has
 /// joined.
@@ -30,7 +32,8 @@ fn owners_that_left_and_rejoined_with_a_new_store_are_still_sources() {
         unreachable!("it is a routing snapshot");
     };
     let mut stale = Arc::into_inner(stale).expect("it is not shared");
-    stale.left = RoutingSnapshot::still_left(&cluster.rings, owners.into_iter().map(|name| (node(name), ActorId(9))));
+    let left = owners.map(|name| Member { state: State::Left, actor: ActorId(9), ..Member::plain(name) });
+    stale.left = left_members::handed_off(&cluster.rings, left.iter());
     cluster.notify("a", ToShard::RoutingSnapshot(Arc::new(stale)));
     cluster.run(10_000);
     assert!(!cluster.shards[&node("a")].context.is_synced_under_newest(Position::of(&key).slice()));
