@@ -9,7 +9,7 @@ pub use crate::aliases::outage::*;
 use crate::config::Replication;
 use crate::hash::{Position, Slice};
 use crate::id::NodeId;
-use crate::layout::{Active, Rings};
+use crate::layout::{Active, LayoutSnapshot, Rings};
 use crate::ring::PositionRange;
 use crate::sorted::SortedSet;
 
@@ -39,7 +39,7 @@ pub struct AvailabilityRange {
     pub reads: Availability,
     /// The availability for writes without a context, which read before they write.
     pub writes: Availability,
-    /// The first live owner. Only this node counts the keys, so that none is counted twice.
+    /// The first live owner, preferably a synced one. Only this node counts the keys, so that none is counted twice.
     pub counted_by: Option<NodeId>,
 }
 
@@ -83,22 +83,34 @@ impl Outage {
     /// Computes the availability of every range under the default quorums of each layout.
     #[must_use]
     pub fn current(rings: &Rings, is_down: impl Fn(&NodeId) -> bool) -> Self {
-        Self::classify(rings, None, is_down)
+        Self::classify(rings, None, None, is_down)
+    }
+
+    /// Like [`Self::current`]. While owners that are down block a pull, a live owner does not count for reads of the
+    /// slices that it has not synced.
+    #[must_use]
+    pub fn with_blocked_pulls(rings: &Rings, snapshot: &LayoutSnapshot, is_down: impl Fn(&NodeId) -> bool) -> Self {
+        Self::classify(rings, None, (!snapshot.blockers().is_empty()).then_some(snapshot), is_down)
     }
 
     /// Computes the availability of every range under the given quorums.
     #[must_use]
     pub fn of(rings: &Rings, replication: Replication, is_down: impl Fn(&NodeId) -> bool) -> Self {
-        Self::classify(rings, Some(replication), is_down)
+        Self::classify(rings, Some(replication), None, is_down)
     }
 
-    fn classify(rings: &Rings, replication: Option<Replication>, is_down: impl Fn(&NodeId) -> bool) -> Self {
+    fn classify(
+        rings: &Rings,
+        replication: Option<Replication>,
+        blocked: Option<&LayoutSnapshot>,
+        is_down: impl Fn(&NodeId) -> bool,
+    ) -> Self {
         let owners = rings.layout().owners();
         let live = owners.filter(|owner| !is_down(owner)).count();
         if rings.is_all_settled() && live == rings.layout().len() {
             return Self::default();
         }
-        let classifier = Classifier { rings, replication, live, is_down: &is_down };
+        let classifier = Classifier { rings, replication, blocked, live, is_down: &is_down };
         let mut stretches: Vec<AvailabilityRange> = Vec::new();
         for slice in Slice::all() {
             let mut first = slice.first();
@@ -196,6 +208,8 @@ struct Classifier<'a, F> {
     rings: &'a Rings,
     /// The quorums for all layouts, instead of their own.
     replication: Option<Replication>,
+    /// The owners' progress, if a pull is blocked.
+    blocked: Option<&'a LayoutSnapshot>,
     /// The number of live owners under the newest layout.
     live: usize,
     is_down: &'a F,
@@ -208,33 +222,43 @@ impl<F: Fn(&NodeId) -> bool> Classifier<'_, F> {
         let rings = self.rings;
         // Only an owner of the newest layout coordinates a request.
         let coordinators = rings.ring().preference_list(at).primaries();
-        let counted_by = coordinators.iter().find(|owner| !(self.is_down)(owner)).cloned();
+        let (reading, writing) = (rings.reading(at.slice()), rings.writing(at.slice()));
+        let is_up = |owner: &&NodeId| !(self.is_down)(owner);
+        let is_unsynced = |owner: &&NodeId| self.blocked.is_some_and(|it| it.lacks(owner, at.slice(), &reading.layout));
+        let counted_by = coordinators.iter().filter(is_up).min_by_key(is_unsynced).cloned();
         let (mut reads, mut writes) = (Availability::Nobody, Availability::Nobody);
         if counted_by.is_some() {
             let quorums = |active: &Active| self.replication.unwrap_or_else(|| active.replication());
-            let (reading, writing) = (rings.reading(at.slice()), rings.writing(at.slice()));
             let under = writing.iter().map(|active| active.ring.preference_list(at).primaries());
-            let live: SortedSet<&NodeId> = under.clone().flatten().filter(|owner| !(self.is_down)(owner)).collect();
+            let live: SortedSet<&NodeId> = under.clone().flatten().filter(is_up).collect();
             let fallbacks = self.live - live.iter().filter(|owner| rings.layout().is_owner(owner)).count();
             let read = reading.ring.preference_list(at).primaries();
-            reads = self.quorum(read, quorums(reading).r.get(), |_| fallbacks);
+            let unsynced = read.iter().filter(is_up).filter(is_unsynced).count();
+            reads = self.quorum(read, quorums(reading).r.get(), unsynced, |_| fallbacks);
             // Owners under the other layouts can act as fallback nodes too.
             let written = under.zip(writing).map(|(owners, active)| {
-                self.quorum(owners, quorums(active).w.get(), |own| fallbacks + live.len() - own)
+                self.quorum(owners, quorums(active).w.get(), 0, |own| fallbacks + live.len() - own)
             });
-            writes = if read.iter().all(self.is_down) { Availability::Nobody } else { written.fold(reads, Ord::max) };
+            let has_synced = read.iter().filter(is_up).count() > unsynced;
+            writes = if has_synced { written.fold(reads, Ord::max) } else { Availability::Nobody };
         }
         AvailabilityRange { span: range, reads, writes, counted_by }
     }
 
-    /// Classifies a quorum of `votes` among `owners`. `fallbacks` returns the number of available fallback nodes, given
-    /// the number of these owners that are up.
-    fn quorum(&self, owners: &[NodeId], votes: u8, fallbacks: impl Fn(usize) -> usize) -> Availability {
-        let votes = usize::from(votes).min(owners.len());
+    /// Classifies a quorum of `votes` among `owners`, of which `unsynced` are up but do not vote. `fallbacks` returns
+    /// the number of available fallback nodes, given the number of these owners that are up.
+    fn quorum(
+        &self,
+        owners: &[NodeId],
+        votes: u8,
+        unsynced: usize,
+        fallbacks: impl Fn(usize) -> usize,
+    ) -> Availability {
+        let votes = usize::from(votes).min(owners.len()) + unsynced;
         let up = owners.iter().filter(|owner| !(self.is_down)(owner)).count();
         match votes.saturating_sub(up) {
             0 => Availability::Owners,
-            missing if missing <= fallbacks(up) => Availability::Fallbacks,
+            missing if missing <= fallbacks(up).min(owners.len() - up) => Availability::Fallbacks,
             _ => Availability::Nobody,
         }
     }

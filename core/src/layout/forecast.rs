@@ -89,7 +89,18 @@ impl LayoutSnapshot {
     /// layout.
     #[must_use]
     pub fn is_still_pulling(&self, node: &NodeId, slice: Slice) -> bool {
-        self.history.reads_newest(slice) && self.history.reported(node, |tracker| tracker.synced) & bit(slice) == 0
+        self.history.reads_newest(slice) && !self.is_synced(node, slice)
+    }
+
+    /// Returns `true` if an owner cannot serve reads of a slice under `reading` until it has pulled it. That includes
+    /// a store that has replaced the one that `reading` names.
+    pub(crate) fn lacks(&self, node: &NodeId, slice: Slice, reading: &Layout) -> bool {
+        let is_replaced = reading.last_store(node) != self.history.layout().last_store(node);
+        self.is_still_pulling(node, slice) || is_replaced && !self.is_synced(node, slice)
+    }
+
+    fn is_synced(&self, node: &NodeId, slice: Slice) -> bool {
+        self.history.reported(node, |tracker| tracker.synced) & bit(slice) != 0
     }
 
     fn is_up(&self, node: &NodeId) -> bool {
@@ -142,7 +153,7 @@ impl<'a> Range<'a> {
     }
 
     fn is_synced(self, node: &NodeId) -> bool {
-        self.layout_snapshot.history.reported(node, |tracker| tracker.synced) & bit(self.at.slice()) != 0
+        self.layout_snapshot.is_synced(node, self.at.slice())
     }
 
     /// Returns `true` if the target is the newest layout rather than a planned one.

@@ -10,6 +10,7 @@ use quorate_core::outage::Availability;
 use quorate_core::shard::Request;
 use quorate_core::sim::{Action, CrashEffect, Setting, World, node_name};
 use quorate_core::value::Value;
+use quorate_core::view::ProcessState;
 
 use super::support::wait;
 
@@ -57,6 +58,35 @@ fn with_dead(nodes: u8, dead: u8, (n, r, w): (u8, u8, u8)) -> (World, NodeId) {
     (world, target)
 }
 
+/// Reads and writes every key, and returns the availability that was reported for each.
+fn compare_with_report(world: &mut World, target: &NodeId, case: &str) -> Vec<(Availability, Availability)> {
+    let (outage, counted) = world.outage_seen_by(target).expect("the node is running");
+    let running = world.view().nodes.into_iter().filter(|view| view.process == ProcessState::Running);
+    let live: Vec<NodeId> = running.map(|view| view.node).collect();
+    let (mut expected, mut seen) = ([[0; 3]; 2], Vec::new());
+    for key in keys() {
+        let (reads, writes) = outage.at(Position::of(&key)).expect("an owner is down").service();
+        let place = format!("{key:?} with {case}: {reads:?}, {writes:?}");
+        let replicas = world.key_view(&key).expect("there is a ring").replicas;
+        let is_on_live_node = replicas.iter().any(|replica| live.contains(&replica.node));
+        let read = |world: &mut World| succeeds(world, target, Request::get(key.clone()));
+        assert_eq!(read(world), reads == Availability::Owners, "read of {place}");
+        let is_written = succeeds(world, target, write(&key, false));
+        assert_eq!(is_written, writes == Availability::Owners, "strict write of {place}");
+        assert_eq!(succeeds(world, target, write(&key, true)), writes != Availability::Nobody, "write of {place}");
+        if writes != Availability::Nobody {
+            assert_eq!(read(world), reads != Availability::Nobody, "read after the write: {place}");
+        }
+        if is_on_live_node {
+            expected[0][reads as usize] += 1;
+            expected[1][writes as usize] += 1;
+        }
+        seen.push((reads, writes));
+    }
+    assert_eq!([counted.reads, counted.writes], expected, "keys with {case}");
+    seen
+}
+
 #[test]
 fn every_key_is_as_available_as_the_outage_report_says() {
     let mut seen = Vec::new();
@@ -70,33 +100,26 @@ fn every_key_is_as_available_as_the_outage_report_says() {
         (3, 2, (3, 2, 2)),
     ] {
         let (mut world, target) = with_dead(nodes, dead, replication);
-        let (outage, counted) = world.outage_seen_by(&target).expect("the node is running");
-        let mut expected = [[0; 3]; 2];
-        for key in keys() {
-            let (reads, writes) = outage.at(Position::of(&key)).expect("an owner is down").service();
-            let place = format!("{key:?} with {dead} of {nodes} down, {replication:?}: {reads:?}, {writes:?}");
-            let read = |world: &mut World| succeeds(world, &target, Request::get(key.clone()));
-            assert_eq!(read(&mut world), reads == Availability::Owners, "read of {place}");
-            let is_written = succeeds(&mut world, &target, write(&key, false));
-            assert_eq!(is_written, writes == Availability::Owners, "strict write of {place}");
-            assert_eq!(
-                succeeds(&mut world, &target, write(&key, true)),
-                writes != Availability::Nobody,
-                "write of {place}"
-            );
-            if writes != Availability::Nobody {
-                assert_eq!(read(&mut world), reads != Availability::Nobody, "read after the write: {place}");
-            }
-            // Keys are counted only by a live owner.
-            if outage.at(Position::of(&key)).is_some_and(|stretch| stretch.counted_by.is_some()) {
-                expected[0][reads as usize] += 1;
-                expected[1][writes as usize] += 1;
-            }
-            seen.push((reads, writes));
-        }
-        assert_eq!([counted.reads, counted.writes], expected, "keys with {dead} of {nodes} down, {replication:?}");
+        seen.extend(compare_with_report(&mut world, &target, &format!("{dead} of {nodes} down, {replication:?}")));
     }
     for service in Availability::ALL {
         assert!(seen.iter().any(|(reads, _)| *reads == service) && seen.iter().any(|(_, writes)| *writes == service));
+    }
+}
+
+/// The wiped owner is alive, but serves no reads until it has pulled from the dead ones.
+#[test]
+fn the_report_includes_an_owner_whose_pull_is_blocked() {
+    for (nodes, dead, replication) in [(5, 1, (3, 2, 2)), (3, 1, (3, 2, 2)), (6, 2, (3, 2, 2)), (5, 1, (3, 3, 1))] {
+        let (mut world, target) = with_dead(nodes, dead, replication);
+        world.apply(&Action::Crash { node: node_name(1), disk: CrashEffect::Lost });
+        world.apply(&Action::Restart { node: node_name(1) });
+        world.run_until(world.now() + Duration::from_secs(60));
+        let seen = compare_with_report(&mut world, &target, &format!("{dead} of {nodes} down, {replication:?}"));
+        assert!(seen.iter().any(|(reads, _)| *reads != Availability::Owners));
+        (nodes - dead..nodes).for_each(|number| world.apply(&Action::Restart { node: node_name(number) }));
+        wait(&mut world, "the outage ends", |world| {
+            world.outage_seen_by(&target).is_some_and(|(outage, _)| outage.affected().is_empty())
+        });
     }
 }

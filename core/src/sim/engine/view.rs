@@ -79,7 +79,7 @@ impl World {
         let control = self.cluster.hosts().find(|host| host.node == *node).and_then(Host::control)?;
         let is_down =
             |owner: &NodeId| control.membership().member(owner).is_some_and(|known| !known.member.state.is_present());
-        let outage = Outage::current(control.rings(), is_down);
+        let outage = Outage::with_blocked_pulls(control.rings(), &control.layout_snapshot(), is_down);
         let shards = self.cluster.hosts().flat_map(Host::shards);
         let keys = shards
             .filter_map(|shard| shard.keys_by_availability(&outage).ok())

@@ -29,8 +29,9 @@ pub(crate) struct Served {
 impl App {
     /// Computes availability from this node's view of the owners. Counts no keys while all owners are alive.
     pub(crate) async fn served(&self) -> Result<Served, ApiError> {
-        let (rings, down) = self.runtime.node(|node| (node.rings().clone(), down(node))).await?;
-        self.count_keys(Outage::current(&rings, |owner| down.contains(owner))).await
+        let (rings, snapshot, down) =
+            self.runtime.node(|node| (node.rings().clone(), node.layout_snapshot(), down(node))).await?;
+        self.count_keys(Outage::with_blocked_pulls(&rings, &snapshot, |owner| down.contains(owner))).await
     }
 
     /// Finds the keys with an owner that is down: those for which a read of all replicas would fail.
