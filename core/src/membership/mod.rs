@@ -328,7 +328,7 @@ impl Membership {
         self.depart(now, State::Left, out);
     }
 
-    /// Like [`Self::leave`], and sets a tag in the last record. If there is no room for it, it replaces the last tag.
+    /// Like [`Self::leave`], and sets a tag in the final record. At `TAGS_MAX`, it replaces the last tag.
     pub(crate) fn leave_with_tag(&mut self, now: Time, name: &str, value: &str, out: &mut Effects) {
         if self.stage != Stage::Gone {
             self.members.update_own(|own| {
