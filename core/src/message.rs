@@ -265,7 +265,7 @@ pub enum ShardMessage {
         /// The layout version from whose owners the sender pulls.
         under: u64,
         /// The layout since which the sender holds everything that it has owned continuously; `None` if it cannot be
-        /// sure of holding anything.
+        /// sure of holding anything. It equals `layout` if the sender wants only what the receiver no longer owns.
         since: Option<LayoutId>,
         /// The object after which the page starts; `None` for the first page.
         after: Option<(Position, Key)>,

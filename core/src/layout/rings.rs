@@ -203,6 +203,13 @@ impl Rings {
         Self::new(chain, [version; SLICE_COUNT], [version; SLICE_COUNT])
     }
 
+    /// Creates the routing state in which reads use the last layout, and writes need all from version `writing` on.
+    #[cfg(test)]
+    pub(crate) fn moved(layouts: &[Layout], writing: u64, cluster: &ClusterConfig) -> Arc<Self> {
+        let chain = layouts.iter().map(|layout| Regional::new(layout.clone(), cluster)).collect();
+        Self::new(chain, [layouts[layouts.len() - 1].version(); SLICE_COUNT], [writing; SLICE_COUNT])
+    }
+
     /// Returns the newest layout with its ring.
     #[must_use]
     pub fn newest(&self) -> &Active {
@@ -385,6 +392,12 @@ impl Rings {
     pub fn has_left_over(&self, source: &NodeId, target: &NodeId, at: Position) -> bool {
         let view = self.seen_by(target);
         !view.owns(source, at) && view.will_own(target, at)
+    }
+
+    /// Like [`Self::has_left_over`], but as seen from version `under`: writes may still need `source` under an older one.
+    pub(crate) fn is_left_over(&self, source: &NodeId, under: u64, target: &NodeId, at: Position) -> bool {
+        let view = self.seen_by(target);
+        !view.of_version(under).ring.preference_list(at).primaries().contains(source) && view.will_own(target, at)
     }
 
     /// Returns `true` if `source`, as an owner under version `under`, transfers the position to `target`, which will

@@ -4,7 +4,7 @@ use alloc::vec::Vec;
 
 use crate::hash::{Position, Slice};
 use crate::id::{ActorId, NodeId};
-use crate::layout::{Active, LayoutId, Sources};
+use crate::layout::{Active, LayoutId, Rings, Sources};
 use crate::node::RoutingSnapshot;
 use crate::sorted::SortedSet;
 
@@ -87,14 +87,14 @@ pub(super) fn missing_sources(
         let former = former.filter(|_| others.iter().filter(may_give).count() < needed);
         if let Some(before) = former {
             let former = before.ring.preference_list(at).primaries();
-            let has_all_of_before = intersects_all_quorums(before, gave, primaries, former);
+            let has_all_of_before = intersects_all_quorums(rings, before, gave, primaries, former);
             // One more than `done`, because this store counts too.
             if has_all_of_before && done + 1 + min_quorum(reading, primaries) > primaries.len() {
                 continue;
             }
             if !has_all_of_before {
                 let silent = former.iter().filter(|node| !gave.former.contains(*node) && !primaries.contains(node));
-                missing.former.extend(silent.cloned());
+                missing.former.extend(silent.filter(|node| has_same_store(rings, before, node)).cloned());
             }
         }
         missing.owners.extend(others.into_iter().filter(|node| !has_given(node)).cloned());
@@ -130,11 +130,26 @@ pub(super) fn min_quorum(layout: &Active, owners: &[NodeId]) -> usize {
 
 /// Returns true if the completed sources intersect every quorum of the former owners. A current owner sends everything;
 /// the others send the objects that they no longer own.
-fn intersects_all_quorums(before: &Active, sources: &Completed, owners: &[NodeId], former: &[NodeId]) -> bool {
+fn intersects_all_quorums(
+    rings: &Rings,
+    before: &Active,
+    sources: &Completed,
+    owners: &[NodeId],
+    former: &[NodeId],
+) -> bool {
     let gave = |node: &&NodeId| {
-        if owners.contains(node) { sources.synced.contains(*node) } else { sources.former.contains(*node) }
+        if owners.contains(node) {
+            sources.synced.contains(*node)
+        } else {
+            sources.former.contains(*node) && has_same_store(rings, before, node)
+        }
     };
     former.iter().filter(gave).count() + min_quorum(before, former) > former.len()
+}
+
+/// Returns true if no store has replaced the one that a node had under `before`.
+fn has_same_store(rings: &Rings, before: &Active, node: &NodeId) -> bool {
+    before.layout.last_store(node) == rings.layout().last_store(node)
 }
 
 /// Returns true if an owner is down and excluded by the newest layout.

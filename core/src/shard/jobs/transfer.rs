@@ -15,7 +15,7 @@
 //! other sources remain, its own store counts as one. That store has everything it acknowledged since it became an
 //! owner, so together with the other sources it intersects every quorum since then. Every earlier quorum is intersected
 //! by the former owners, which send the objects that they no longer own. They drop none of these until this owner
-//! confirms that it holds them.
+//! confirms that it holds them. A former owner with a new store does not count.
 
 use alloc::collections::BTreeMap;
 use alloc::format;
@@ -181,8 +181,11 @@ impl Pulls {
             return self.become_synced(context, slice, objects);
         }
         let up = |node: &&NodeId| !routing.down.contains(*node);
+        // Former owners come first, but those that have refused must not starve the others.
+        let may_give = |nodes: &[NodeId]| nodes.iter().filter(up).any(|node| !pull.unsynced.contains(node));
+        let prefers_former = may_give(&missing.former) || !may_give(&missing.owners);
         // Unsynced stores that wait for each other would deadlock, so each sends what it has.
-        let (wanted, scope) = if missing.former.iter().any(|node| up(&node)) {
+        let (wanted, scope) = if prefers_former && missing.former.iter().any(|node| up(&node)) {
             (&missing.former, PullScope::Leftovers)
         } else if missing.owners.iter().all(|node| pull.unsynced.contains(node)) {
             (&missing.owners, PullScope::Unsynced)
@@ -219,7 +222,8 @@ impl Pulls {
             context.send(source.clone(), slice, inventory);
         }
         let bare = scope != PullScope::Synced;
-        let (layout, under, since, after) = (routing.rings.id, pull.source_version, pull.since, pull.cursor.clone());
+        let (layout, under, after) = (routing.rings.id, pull.source_version, pull.cursor.clone());
+        let since = if scope == PullScope::Leftovers { Some(layout) } else { pull.since };
         context.send(source, slice, ShardMessage::Pull { request, layout, under, since, after, bare });
     }
 

@@ -44,7 +44,12 @@ pub(super) fn serve_pull<S: Storage>(
             context.check_reading(from, slice, wanted.under)?;
         }
         let is_needed = is_needed_under(context, slice, wanted.under);
-        let gives = wanted.bare || context.is_synced_under(slice, wanted.under);
+        let gives = if wanted.since == Some(layout) && wanted.bare {
+            // The requester relies on this store to have everything that the node acknowledged as a former owner.
+            context.routing().rings.layout().last_store(&context.start.node) == Some(context.start.actor)
+        } else {
+            wanted.bare || context.is_synced_under(slice, wanted.under)
+        };
         planted!(context.bugs(), ReadUnsynced, gives = true);
         if is_needed && gives { page_for(context, from, slice, &wanted) } else { Err(Rejection::NotSynced) }
     });
@@ -75,7 +80,7 @@ fn page_for<S: Storage>(
     let page = context.scan(&from, end, limit).map_err(Rejection::Storage)?;
     let is_shared = |at| {
         routing.rings.transfers(&routing.me, wanted.under, requester, wanted.since, at)
-            || wanted.bare && routing.rings.has_left_over(&routing.me, requester, at)
+            || wanted.bare && routing.rings.is_left_over(&routing.me, wanted.under, requester, at)
     };
     let corrupt = page.corrupt.into_iter().find(|key| is_shared(Position::of(key)));
     let is_corrupt = corrupt.is_some();
