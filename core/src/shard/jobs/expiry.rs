@@ -8,6 +8,7 @@ use core::time::Duration;
 use super::job::Job;
 use crate::hash::Slice;
 use crate::id::Key;
+use crate::layout::Rings;
 use crate::limits;
 use crate::planted::planted;
 use crate::prefetch::POLL_INTERVAL;
@@ -69,9 +70,18 @@ impl ExpiryScan {
 
 /// Returns the time by which a value must have expired to be dropped.
 fn long_ago<S: Storage>(context: &Context<S>) -> WallTime {
-    let trusted = context.trusted_time();
+    let trusted = if must_keep_values(context) { WallTime::default() } else { context.trusted_time() };
     planted!(context.bugs(), ListDroppedValues, trusted = context.wall_now());
     trusted.before(context.start.config.repair.collect_after * GRACE_FACTOR)
+}
+
+/// Returns true if this node cannot compare its clock, and no owner in its region could restore what it drops too early.
+fn must_keep_values<S: Storage>(context: &Context<S>) -> bool {
+    let is_only_replica = |rings: &Rings| {
+        rings.layout().len() > 1 && (rings.ring().owners().len() == 1 || rings.replication().n.get() == 1)
+    };
+    context.clocks.is_only_clock(context.effects.now)
+        && context.routing.as_ref().is_some_and(|routing| is_only_replica(&routing.rings))
 }
 
 fn prefetch_page<S: Storage>(context: &Context<S>, slice: Slice, from: &[u8]) {

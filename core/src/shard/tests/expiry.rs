@@ -2,6 +2,7 @@
 
 use super::*;
 use crate::causality::Content;
+use crate::config::Replication;
 use crate::limits;
 use crate::listing::{Detail, ListRequest};
 
@@ -237,6 +238,24 @@ fn one_clock_that_is_ahead_hides_no_value_from_a_list() {
             }
         }
     }
+}
+
+#[test]
+fn the_only_replica_is_not_dropped_by_a_clock_that_cannot_be_compared() {
+    let replication = Replication::new(1, 1, 1).expect("valid numbers");
+    let mut config = Config { cluster: ClusterConfig { replication, ..ClusterConfig::default() }, ..Config::default() };
+    let (mut cluster, key) = start_with(&["a", "b", "c"], config.clone());
+    (config.repair.collect_interval, config.repair.collect_after) =
+        (Duration::from_millis(640), Duration::from_secs(2));
+    cluster.config.repair = config.repair;
+    cluster.restart("a");
+    check(&mut cluster, "a", with_ttl(3_600, put(&key, "1")), "1");
+    cluster.silent(&["a"]);
+    set_clock(&mut cluster, "a", DAY_MS);
+    cluster.run(LONG_MS);
+    cluster.silent(&[]);
+    set_clock(&mut cluster, "a", 0);
+    check(&mut cluster, "b", get(&key), "1");
 }
 
 #[test]
