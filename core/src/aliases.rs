@@ -287,6 +287,11 @@ impl Rings {
         Some(self.layout_before(node, store, at)?.ring.preference_list(at).primaries())
     }
 
+    pub fn has_left_over(&self, source: &NodeId, target: &NodeId, at: Position) -> bool {
+        let view = self.seen_by(target);
+        !view.owns(source, at) && view.will_own(target, at)
+    }
+
     pub fn giving(&self, slice: Slice, to: &NodeId, is_synced: bool) -> &Active {
         self.source_layout(slice, to, is_synced)
     }

@@ -265,7 +265,8 @@ pub enum ShardMessage {
         /// The layout version from whose owners the sender pulls.
         under: u64,
         /// The layout since which the sender holds everything that it has owned continuously; `None` if it cannot be
-        /// sure of holding anything. It equals `layout` if the sender wants only what the receiver no longer owns.
+        /// sure of holding anything. It equals `layout` if `under` no longer serves reads, and the receiver is a
+        /// former owner that must have been synced under it.
         since: Option<LayoutId>,
         /// The object after which the page starts; `None` for the first page.
         after: Option<(Position, Key)>,

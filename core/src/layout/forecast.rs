@@ -128,7 +128,8 @@ impl LayoutSnapshot {
             let layouts = rings.writing(slice).iter().map(|active| &**active).chain([target]);
             for at in cuts(layouts, slice) {
                 let range = Range { layout_snapshot: self, rings, target, at };
-                let needed = range.needed_for_pulls().chain(range.needed_for_reads()).chain(range.needed_for_fences());
+                let for_pulls = range.needed_for_pulls().chain(range.needed_for_leftovers());
+                let needed = for_pulls.chain(range.needed_for_reads()).chain(range.needed_for_fences());
                 blockers.extend(needed.filter(|node| self.down.contains(*node)).cloned());
             }
         }
@@ -193,6 +194,17 @@ impl<'a> Range<'a> {
         let is_fenced = self.rings.fences_pulls(reading.id.version, self.target);
         let needed = sources.needed(reading.replication(), holds, is_fenced);
         others().filter(|other| self.layout_snapshot.is_up(other)).count() >= needed
+    }
+
+    /// If too few owners are synced for the others to pull from, they need the leftovers of all nodes in the region.
+    fn needed_for_leftovers(self) -> impl Iterator<Item = &'a NodeId> {
+        let (slice, reading) = (self.at.slice(), self.rings.reading(self.at.slice()));
+        let snapshot = self.layout_snapshot;
+        let lacks = |node: &&NodeId| snapshot.is_up(node) && snapshot.lacks(node, slice, &reading.layout);
+        let Replication { r, w, .. } = reading.replication();
+        let is_blocked = self.owners(reading).iter().filter(lacks).count() >= usize::from(r.min(w).get()).max(2);
+        let nodes = if is_blocked { reading.ring.owners() } else { &[] };
+        nodes.iter().map(|owner| &owner.node).filter(move |node| self.target.layout.is_owner(node))
     }
 
     /// Reads move to the target once a quorum of its owners is synced.

@@ -341,6 +341,11 @@ impl Layout {
         self.roles.len() > 1 || !self.excluded.is_empty()
     }
 
+    /// Yields the former owners that have an exclusion record.
+    pub(crate) fn excluded(&self) -> impl Iterator<Item = &NodeId> {
+        self.excluded.keys()
+    }
+
     /// Returns the exclusion record of a former owner.
     #[must_use]
     pub fn exclusion(&self, node: &NodeId) -> Option<&Exclusion> {

@@ -356,6 +356,12 @@ impl Rings {
         backwards.find(|active| !owns(active)).map(Arc::as_ref)
     }
 
+    /// Yields the removed nodes that no request needs any more.
+    pub(crate) fn retired(&self) -> impl Iterator<Item = &NodeId> {
+        let layouts = || self.since(self.oldest).iter().map(|active| &active.layout);
+        layouts().flat_map(Layout::excluded).filter(move |node| !layouts().any(|layout| layout.is_owner(node)))
+    }
+
     /// Returns `true` if a new quorum may miss what an old quorum holds, so that remaining owners must pull too: the
     /// replication or the set of regions changes, or fewer nodes than replicas are left.
     #[must_use]
@@ -386,18 +392,9 @@ impl Rings {
         under.saturating_add(1) < target.id.version && self.changes_replication(under, target)
     }
 
-    /// Returns `true` if `source` no longer owns the position, so that it may hold leftovers there, and `target` will
-    /// own it.
-    #[must_use]
-    pub fn has_left_over(&self, source: &NodeId, target: &NodeId, at: Position) -> bool {
-        let view = self.seen_by(target);
-        !view.owns(source, at) && view.will_own(target, at)
-    }
-
-    /// Like [`Self::has_left_over`], but as seen from version `under`: writes may still need `source` under an older one.
-    pub(crate) fn is_left_over(&self, source: &NodeId, under: u64, target: &NodeId, at: Position) -> bool {
-        let view = self.seen_by(target);
-        !view.of_version(under).ring.preference_list(at).primaries().contains(source) && view.will_own(target, at)
+    /// Returns `true` if `source` owns the position under the layout of version `under`, as `target` sees it.
+    pub(crate) fn is_owner_under(&self, source: &NodeId, under: u64, target: &NodeId, at: Position) -> bool {
+        self.seen_by(target).of_version(under).ring.preference_list(at).primaries().contains(source)
     }
 
     /// Returns `true` if `source`, as an owner under version `under`, transfers the position to `target`, which will

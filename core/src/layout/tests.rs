@@ -182,6 +182,26 @@ fn a_lower_replication_factor_does_not_excuse_the_removal_of_a_write_quorum() {
     }
 }
 
+/// With one token each, most nodes share no range with the two that have lost their disks.
+#[test]
+fn owners_that_must_exchange_their_data_wait_for_every_node() {
+    let cluster = ClusterConfig { placement: Placement::Tokens(NonZeroU16::MIN), ..ClusterConfig::default() };
+    let others: Vec<Change> = (1..12).map(admit).collect();
+    let first = Layout::bootstrapped_by(node(0), role(0), &cluster, ClusterVersion::NEWEST);
+    let layout = first.with(&others, &cluster).expect("new owners");
+    let ring: Vec<NodeId> = layout.ring(&cluster).walk(crate::hash::Position(0)).cloned().collect();
+    for (wiped, is_blocked) in [(1, false), (2, true)] {
+        let mut history = History::begin(layout.clone(), &cluster);
+        for node in &ring[wiped..] {
+            history.track(node, u64::MAX, u64::MAX);
+        }
+        let down = [ring[6].clone()].into_iter().collect();
+        let snapshot =
+            LayoutSnapshot { history, cluster: cluster.clone(), down, left: crate::sorted::SortedSet::new() };
+        assert_eq!(snapshot.blockers().contains(&ring[6]), is_blocked, "{wiped} wiped");
+    }
+}
+
 /// Returns the first node's history during a rebalancing from three owners to four.
 fn changing() -> History {
     let before = layout_of(3);

@@ -309,7 +309,7 @@ pub struct RoutingSnapshot {
     pub config: ClusterConfig,
     /// The owners of all keys.
     pub rings: Arc<Rings>,
-    /// Members that are known to be dead or to have left.
+    /// Members that are known to be dead or to have left, and removed owners that are no longer members.
     pub down: SortedSet<NodeId>,
     /// Members that have left permanently, with their last stores. Other nodes hold all data of those stores.
     pub left: SortedMap<NodeId, ActorId>,

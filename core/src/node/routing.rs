@@ -38,7 +38,9 @@ impl RoutingPublisher {
             return;
         }
         let is_down = |member: &&Member| matches!(member.state, State::Dead | State::Left);
-        let down: SortedSet<NodeId> = membership.records().filter(is_down).map(|member| member.node.clone()).collect();
+        let forgotten = rings.retired().filter(|node| membership.member(node).is_none());
+        let down = membership.records().filter(is_down).map(|member| &member.node).chain(forgotten);
+        let down: SortedSet<NodeId> = down.cloned().collect();
         let left = left_members::handed_off(rings, membership.records());
         let current = membership.records().map(|member| (member.actor, member.node.clone()));
         let issuers: BTreeMap<ActorId, NodeId> = stores.actors().chain(current).collect();

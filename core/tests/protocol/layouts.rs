@@ -15,7 +15,7 @@ use quorate_core::sim::{
     Schedule, Setting, Step, World, node_name,
 };
 use quorate_core::time::Time;
-use quorate_core::view::{OutcomeView, ProcessState};
+use quorate_core::view::{NodeView, OutcomeView, ProcessState};
 use quorate_protocol::node;
 
 use crate::support::{blind_put, poll, request, settled};
@@ -458,6 +458,29 @@ fn return_after_an_owner_is_lost(planted: Option<PlantedBug>) {
     for at in ["A", "C", "D"] {
         all_can_be_read(&mut world, 60, at);
     }
+}
+
+/// Owners that lose their disks together pull the leftovers of removed nodes too, but only while those are members.
+#[test]
+fn wiped_owners_do_not_wait_for_a_removed_node_that_is_forgotten() {
+    let mut world = settled(&Setting { nodes: 6, unsparing: true, ..Setting::default() });
+    write_all(&mut world, 30, "A");
+    change(&mut world, "A", LayoutChange::Remove { node: node("F") });
+    world.run_until(world.now() + MINUTE);
+    // A day passes quickly while nothing runs.
+    let remaining = ["A", "B", "C", "D", "E"].map(node);
+    remaining.iter().for_each(|node| world.apply(&Action::Pause { node: node.clone() }));
+    world.run_until(world.now() + 24 * 60 * MINUTE);
+    remaining.iter().for_each(|node| world.apply(&Action::Resume { node: node.clone() }));
+    let knows_it = |view: &NodeView| view.members.iter().any(|member| member.node == node("F"));
+    wait(&mut world, "F is forgotten", |world| !world.view().nodes[..5].iter().any(knows_it));
+    for name in ["A", "B"] {
+        world.apply(&Action::Crash { node: node(name), disk: CrashEffect::Lost });
+        world.apply(&Action::Restart { node: node(name) });
+    }
+    let is_ready = |view: &NodeView| view.not_ready.is_none();
+    wait(&mut world, "they are synced", |world| world.is_settled() && world.view().nodes[..5].iter().all(is_ready));
+    all_can_be_read(&mut world, 30, "A");
 }
 
 /// A change of weight takes effect, and can be reverted while it is in progress.

@@ -7,15 +7,15 @@
 //! requests that do not include the new owner.
 //!
 //! Owners that lost their data one after another may end up waiting for each other. Once no other source is left, they
-//! exchange what they have. Fewer stores than a write quorum may have lost their replica of an acknowledged write, so
-//! some owner still has it. These objects may have been deleted long ago, so the synced owners are pulled from again
-//! afterwards.
+//! exchange what they have, and pull the leftovers of all other nodes. Fewer stores than a write quorum may have lost their
+//! replica of an acknowledged write, so one of these still has it. These objects may have been deleted long ago, so the
+//! synced owners are pulled from again afterwards.
 //!
 //! An owner that was down while the others continued without it has lost nothing; it has only missed writes. If too few
 //! other sources remain, its own store counts as one. That store has everything it acknowledged since it became an
 //! owner, so together with the other sources it intersects every quorum since then. Every earlier quorum is intersected
-//! by the former owners, which send the objects that they no longer own. They drop none of these until this owner
-//! confirms that it holds them. A former owner with a new store does not count.
+//! by the owners under the layout before, if they were synced under it. They drop nothing until this owner confirms
+//! that it holds it.
 
 use alloc::collections::BTreeMap;
 use alloc::format;
@@ -25,7 +25,7 @@ use core::time::Duration;
 use super::inventory::{Inventories, Inventory};
 use super::job::{Job, RoutingChange};
 use super::probes;
-use super::sources::{Completed, missing_sources};
+use super::sources::{Progress, PullScope, Source, missing_sources};
 use super::transfer_pace::{Pace, page_bytes};
 use super::transfer_source::{PullRequest, serve_pull};
 use crate::causality::{Dot, GcWatermark, SiblingSet};
@@ -52,18 +52,6 @@ const RETRY_SOON: Duration = Duration::from_millis(20);
 /// The time after which a page is late, and the retry delay after a failure.
 const PAGE_TIMEOUT: Duration = Duration::from_millis(1_000);
 
-/// The part of its store that a source is asked to send.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-enum PullScope {
-    /// Everything that it owns. It must be synced.
-    #[default]
-    Synced,
-    /// Whatever it has of the data that it owns.
-    Unsynced,
-    /// Everything that it holds but no longer owns.
-    Leftovers,
-}
-
 /// The pull of one slice.
 #[derive(Clone, Debug, Default)]
 struct Pull {
@@ -71,9 +59,7 @@ struct Pull {
     source_version: u64,
     /// The layout since which this store has held every position that the node has owned continuously.
     since: Option<LayoutId>,
-    completed: Completed,
-    /// Sources that were not synced themselves at the last request.
-    unsynced: SortedSet<NodeId>,
+    progress: Progress,
     /// The watermark of each source, as of its first page.
     watermarks: SortedMap<NodeId, GcWatermark>,
     /// The current source and the id of the pending request.
@@ -85,7 +71,7 @@ struct Pull {
     rejections: u32,
     /// The last source that had nothing to send. The next one in order is tried, so that the pull does not get stuck on
     /// it.
-    last_skipped: Option<NodeId>,
+    last_skipped: Option<Source>,
     scope: PullScope,
     /// The object after which the current source's next page starts; `None` for its first page.
     cursor: Option<(Position, Key)>,
@@ -152,7 +138,7 @@ impl Pulls {
                 None => {
                     let store = trusted_actor(context);
                     let is_needed =
-                        !missing_sources(&routing, store, slice, (since, is_synced), &fresh.completed).is_empty();
+                        !missing_sources(&routing, store, slice, (since, is_synced), &fresh.progress).is_empty();
                     if !is_needed || has_slot {
                         self.by_slice.insert(slice, fresh);
                         self.progressed_at = now;
@@ -175,40 +161,26 @@ impl Pulls {
         let whole = self.by_slice.get(&slice).is_some_and(|pull| context.is_synced_under(slice, pull.source_version));
         let Some(pull) = self.by_slice.get_mut(&slice) else { return };
         pull.due = Some(due);
-        let missing = missing_sources(&routing, store, slice, (pull.since, whole), &pull.completed);
+        let mut missing = missing_sources(&routing, store, slice, (pull.since, whole), &pull.progress);
         if missing.is_empty() {
             let objects = pull.objects;
             return self.become_synced(context, slice, objects);
         }
-        let up = |node: &&NodeId| !routing.down.contains(*node);
-        // Former owners come first, but those that have refused must not starve the others.
-        let may_give = |nodes: &[NodeId]| nodes.iter().filter(up).any(|node| !pull.unsynced.contains(node));
-        let prefers_former = may_give(&missing.former) || !may_give(&missing.owners);
-        // Unsynced stores that wait for each other would deadlock, so each sends what it has.
-        let (wanted, scope) = if prefers_former && missing.former.iter().any(|node| up(&node)) {
-            (&missing.former, PullScope::Leftovers)
-        } else if missing.owners.iter().all(|node| pull.unsynced.contains(node)) {
-            (&missing.owners, PullScope::Unsynced)
-        } else {
-            (&missing.owners, PullScope::Synced)
-        };
-        pull.pending_request.take_if(|(node, _)| !wanted.contains(node) || !up(&&*node));
+        missing.retain(|(_, node)| !routing.down.contains(node));
+        pull.pending_request.take_if(|(node, _)| !missing.contains(&(pull.scope, node.clone())));
         if let (Some((source, _)), Some(requested_at)) = (&pull.pending_request, pull.requested_at)
             && !context.is_request_lost(source, slice, requested_at)
         {
             pull.due = Some(context.effects.now + probes::CHECK_INTERVAL);
             return;
         }
-        let current = pull.pending_request.take().map(|(node, _)| node);
+        let current = pull.pending_request.take().map(|(node, _)| (pull.scope, node));
         if current.is_none() {
             // A new source starts at its first page.
             pull.cursor = None;
         }
-        let behind = wanted.iter().filter(|node| Some(*node) > pull.last_skipped.as_ref());
-        let Some(source) = current.or_else(|| behind.chain(wanted).find(up).cloned()) else { return };
-        if scope != pull.scope {
-            pull.cursor = None;
-        }
+        let behind = missing.iter().filter(|source| Some(*source) > pull.last_skipped.as_ref());
+        let Some((scope, source)) = current.or_else(|| behind.chain(&missing).next().cloned()) else { return };
         pull.pending_request = Some((source.clone(), request));
         pull.scope = scope;
         if !context.is_loaded(|| context.prefetch_after(slice, pull.cursor.as_ref(), limits::PAGE_ROWS_MAX)) {
@@ -222,8 +194,11 @@ impl Pulls {
             context.send(source.clone(), slice, inventory);
         }
         let bare = scope != PullScope::Synced;
-        let (layout, under, after) = (routing.rings.id, pull.source_version, pull.cursor.clone());
-        let since = if scope == PullScope::Leftovers { Some(layout) } else { pull.since };
+        let (layout, after) = (routing.rings.id, pull.cursor.clone());
+        let (under, since) = match scope {
+            PullScope::FormerOwner(version) => (version, Some(layout)),
+            _ => (pull.source_version, pull.since),
+        };
         context.send(source, slice, ShardMessage::Pull { request, layout, under, since, after, bare });
     }
 
@@ -254,7 +229,7 @@ impl Pulls {
         let mut watermarks = pull
             .watermarks
             .iter()
-            .filter(|(source, _)| pull.completed.synced.contains(*source))
+            .filter(|(source, _)| pull.progress.has_sent(PullScope::Synced, source))
             .map(|(_, watermark)| watermark);
         let first = watermarks.next()?.clone();
         let lowest = watermarks.fold(first, |lowest, watermark| lowest.meet(watermark));
@@ -286,14 +261,15 @@ impl Pulls {
             Ok(page) => self.merge_page(context, from, slice, page),
             Err(rejection) => {
                 pull.due = Some(now + (RETRY_SOON * pull.rejections.saturating_sub(2).max(1)).min(PAGE_TIMEOUT));
-                let is_new = rejection == Rejection::NotSynced && pull.unsynced.insert(from.clone());
+                let is_unsynced = rejection == Rejection::NotSynced && pull.scope == PullScope::Synced;
+                let is_new = is_unsynced && pull.progress.refused.insert(from.clone());
                 match rejection {
                     // The two nodes will exchange layouts, but a source that has sent nothing yet may be slow to learn
                     // the newest one, so try others meanwhile. The same applies when a source first turns out to be
                     // unsynced.
                     _ if pull.cursor.is_none() && (is_new || rejection == Rejection::Layout) => {
                         pull.pending_request = None;
-                        pull.last_skipped = Some(from.clone());
+                        pull.last_skipped = Some((pull.scope, from.clone()));
                     }
                     Rejection::Layout => {}
                     // Another source may have the data. Retry this one later.
@@ -312,7 +288,7 @@ impl Pulls {
         let due = context.effects.now + PAGE_TIMEOUT;
         let Some(pull) = self.by_slice.get_mut(&slice) else { return };
         pull.pending_request = None;
-        pull.last_skipped = Some(current_source.clone());
+        pull.last_skipped = Some((pull.scope, current_source.clone()));
         pull.cursor = None;
         pull.corrupt = false;
         pull.due = Some(due);
@@ -327,13 +303,19 @@ impl Pulls {
     ) {
         let Some(pull) = self.by_slice.get_mut(&slice) else { return };
         let pause = pull.pace.on_page(context.effects.now, page_bytes(&page));
-        if let Some((key, _)) = page.objects.pop_if(|(_, set)| page.damaged && set.context().is_empty()) {
+        let corrupt = page.objects.pop_if(|(_, set)| page.damaged && set.context().is_empty());
+        // A corrupt leftover is a lost replica. Only a synced owner could repair it, so the pull must not wait for that.
+        page.damaged &= pull.scope != PullScope::Leftovers;
+        if let Some((key, _)) = corrupt.filter(|_| page.damaged) {
             pull.report_corrupt(context, from, key);
         }
         core::mem::take(&mut pull.inventory).complete(&mut page);
         if pull.scope != PullScope::Synced && page.synced {
             // That source's release cannot send the objects that it no longer owns.
-            pull.unsynced.remove(from);
+            pull.progress.refused.remove(from);
+            if pull.scope == PullScope::Leftovers {
+                pull.progress.complete(pull.scope, from);
+            }
             return self.switch_source(context, from, slice);
         }
         let is_synced = page.synced;
@@ -360,6 +342,7 @@ impl Pulls {
         }
         pull.objects += u64::try_from(page.objects.len()).expect("a page is short");
         pull.corrupt |= page.damaged;
+        pull.progress.has_stale_objects |= !is_synced && !page.objects.is_empty();
         if pull.reported.is_empty() {
             self.progressed_at = context.effects.now;
         }
@@ -370,16 +353,8 @@ impl Pulls {
                 // unreadable objects.
                 return self.switch_source(context, from, slice);
             }
-            let given = match pull.scope {
-                _ if is_synced => &mut pull.completed.synced,
-                PullScope::Leftovers => &mut pull.completed.former,
-                PullScope::Synced | PullScope::Unsynced => &mut pull.completed.unsynced,
-            };
-            if given.insert(from.clone()) && !is_synced {
-                // An unsynced source's objects may have been deleted long ago. Pull from the synced sources again, and
-                // drop the versions that they lack.
-                pull.completed.synced.clear();
-            }
+            let is_bare = pull.scope == PullScope::Synced && !is_synced;
+            pull.progress.complete(if is_bare { PullScope::Unsynced } else { pull.scope }, from);
         }
         pull.cursor = next;
         self.advance_after(context, from, slice, pause);

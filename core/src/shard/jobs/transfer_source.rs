@@ -24,10 +24,17 @@ pub(super) struct PullRequest {
     pub(super) since: Option<LayoutId>,
     /// The object after which the page starts; `None` for the first page.
     pub(super) after: Option<(Position, Key)>,
-    /// True if an unsynced store should send whatever it has.
+    /// True if the store should also send what it no longer owns. It need not be synced, except as a former owner.
     pub(super) bare: bool,
     /// The objects that the new owner has already.
     pub(super) inventory: BTreeMap<Key, Sum>,
+}
+
+impl PullRequest {
+    /// Returns true if the requester counts the receiver as an owner under `under`, which no longer serves reads.
+    fn is_to_former_owner(&self, layout: LayoutId) -> bool {
+        self.bare && self.since == Some(layout)
+    }
 }
 
 /// Responds with a page of the objects that the requester owns in the slice.
@@ -40,16 +47,12 @@ pub(super) fn serve_pull<S: Storage>(
     let RequestHeader { from, request, layout } = header;
     let result = context.check_layout(from, layout).and_then(|()| {
         let rings = &context.routing().rings;
-        if rings.fences_pulls(wanted.under, rings.newest()) {
+        let is_former = wanted.is_to_former_owner(layout);
+        if !is_former && rings.fences_pulls(wanted.under, rings.newest()) {
             context.check_reading(from, slice, wanted.under)?;
         }
-        let is_needed = is_needed_under(context, slice, wanted.under);
-        let gives = if wanted.since == Some(layout) && wanted.bare {
-            // The requester relies on this store to have everything that the node acknowledged as a former owner.
-            context.routing().rings.layout().last_store(&context.start.node) == Some(context.start.actor)
-        } else {
-            wanted.bare || context.is_synced_under(slice, wanted.under)
-        };
+        let is_needed = is_former || is_needed_under(context, slice, wanted.under);
+        let gives = wanted.bare && !is_former || context.is_synced_under(slice, wanted.under);
         planted!(context.bugs(), ReadUnsynced, gives = true);
         if is_needed && gives { page_for(context, from, slice, &wanted) } else { Err(Rejection::NotSynced) }
     });
@@ -78,9 +81,13 @@ fn page_for<S: Storage>(
     let end = end.as_ref().map(<[u8; 8]>::as_slice);
     let limit = PageLimit { rows: limits::PAGE_ROWS_MAX, bytes: limits::PAGE_BYTES_MAX };
     let page = context.scan(&from, end, limit).map_err(Rejection::Storage)?;
+    let rings = &routing.rings;
     let is_shared = |at| {
-        routing.rings.transfers(&routing.me, wanted.under, requester, wanted.since, at)
-            || wanted.bare && routing.rings.is_left_over(&routing.me, wanted.under, requester, at)
+        let is_owner = || rings.is_owner_under(&routing.me, wanted.under, requester, at);
+        rings.transfers(&routing.me, wanted.under, requester, wanted.since, at)
+            || wanted.bare
+                && (wanted.is_to_former_owner(rings.id) || !is_owner())
+                && rings.seen_by(requester).will_own(requester, at)
     };
     let corrupt = page.corrupt.into_iter().find(|key| is_shared(Position::of(key)));
     let is_corrupt = corrupt.is_some();

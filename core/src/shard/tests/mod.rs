@@ -5,6 +5,7 @@ mod amnesia;
 mod changes;
 mod conflicts;
 mod expiry;
+mod former_owners;
 mod forwarding;
 mod hints;
 mod key_index;

@@ -1,10 +1,8 @@
 //! Tests of the transfers by which a store obtains missing objects.
 
-use core::num::NonZeroU16;
-
 use super::*;
 
-use crate::config::{Placement, Replication};
+use crate::config::Replication;
 use crate::membership::{Member, State};
 use crate::node::left_members;
 
@@ -71,61 +69,6 @@ fn a_source_omits_keys_that_it_no_longer_owns() {
     assert_eq!(cluster.holds("b", &key), ["1"]);
     assert_eq!(given_by("c"), (true, true));
     assert_eq!(given_by("d"), (true, false), "it shares other arcs with b");
-}
-
-/// Only `c` and `d` have a write. `a` replaces `d`, and reads move without it. It returns while `c` is down.
-#[test]
-fn a_former_owner_completes_a_pull_only_with_all_that_it_acknowledged() {
-    let cases = [
-        ("its store is intact", false, false, false),
-        ("writes still need it", false, false, true),
-        ("it was wiped", true, false, false),
-        ("it was wiped and readmitted", true, true, false),
-    ];
-    let mut wrong = Vec::new();
-    for (case, is_wiped, is_readmitted, is_still_written) in cases {
-        let placement = Placement::Tokens(NonZeroU16::new(4).expect("above zero"));
-        let config = ClusterConfig { placement, ..ClusterConfig::default() };
-        let mut cluster = Cluster::with(&["b", "c", "d"], Config { cluster: config.clone(), ..Config::default() });
-        let next = |layout: &Layout, change| layout.with(&[change], &config).expect("a change");
-        let readmit = |store| Change::Readmit { node: node("d"), store };
-        let before = next(cluster.rings.layout(), readmit(if is_wiped { ActorId(9) } else { actor_of("d") }));
-        let after =
-            next(&before, Change::Admit { node: node("a"), role: Role { store: actor_of("a"), ..Role::plain("a") } });
-        let mut layouts = Vec::from([before.clone(), after.clone()]);
-        layouts.extend(is_readmitted.then(|| next(&after, readmit(actor_of("d")))));
-        let old = core::mem::replace(&mut cluster.rings, Rings::settled(after.clone(), &config));
-        let has_lost_slice = |key: &Key| !cluster.rings.will_own_any(&node("d"), Position::of(key).slice());
-        let mut candidates = (0..1_000).map(|number| Key::new(&format!("key-{number}")).expect("a valid key"));
-        let key = candidates.find(has_lost_slice).expect("there are many");
-        cluster.rings = old;
-        cluster.begin_change(before.clone());
-        cluster.run(1_000);
-        cluster.end_change();
-        cluster.silent(&["b"]);
-        cluster.send_request("c", put(&key, "1")).expect("it is written");
-        cluster.run(10_000);
-        let writing = if is_still_written { before.version() } else { layouts[layouts.len() - 1].version() };
-        cluster.rings = Rings::moved(&layouts, writing, &config);
-        cluster.loses = |message| matches!(message, ShardMessage::Leftovers { .. });
-        cluster.down(&["c"]);
-        if is_wiped {
-            cluster.wipe("d");
-        }
-        cluster.start("a", Disk::default());
-        cluster.run(30_000);
-        let is_synced =
-            |cluster: &Cluster| cluster.shards[&node("a")].context.is_synced_under_newest(Position::of(&key).slice());
-        if (is_synced(&cluster), cluster.holds("a", &key).is_empty()) != (!is_wiped, is_wiped) {
-            wrong.push((case, is_synced(&cluster), cluster.holds("a", &key)));
-        }
-        cluster.down(&[]);
-        cluster.run(30_000);
-        if !is_synced(&cluster) || cluster.holds("a", &key) != ["1"] {
-            wrong.push(("after c has returned", is_synced(&cluster), cluster.holds("a", &key)));
-        }
-    }
-    assert_eq!(wrong, []);
 }
 
 #[cfg(feature = "planted")]
