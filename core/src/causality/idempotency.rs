@@ -82,9 +82,15 @@ impl SiblingSet {
             }
             remembered.noticed_ms >= oldest
         });
+        self.limit_requests();
+    }
+
+    /// Removes the oldest idempotency keys beyond [`limits::REQUESTS_REMEMBERED_MAX`]. Those without a time are newest.
+    pub(crate) fn limit_requests(&mut self) {
         let excess = self.past.len().saturating_sub(limits::REQUESTS_REMEMBERED_MAX);
         if excess > 0 {
-            let mut by_age: Vec<_> = self.past.iter().map(|(dot, remembered)| (remembered.noticed_ms, dot)).collect();
+            let mut by_age: Vec<_> =
+                self.past.iter().map(|(dot, past)| ((past.noticed_ms == 0, past.noticed_ms), dot)).collect();
             by_age.sort_unstable();
             for (_, dot) in by_age.into_iter().take(excess) {
                 self.past.remove(dot);

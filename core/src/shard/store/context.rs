@@ -193,9 +193,16 @@ impl<S: Storage> Context<S> {
         if self.is_clock_steady() { self.clocks.cautious(self.effects.now) } else { WallTime::default() }
     }
 
-    /// Drops a set's old idempotency keys. Uses the corrected time, so that one wrong clock has no effect.
+    /// Drops a set's old idempotency keys. One wrong clock must have no effect, so their age is judged by the corrected
+    /// time, and only once the clock has been compared.
     pub(in crate::shard) fn prune_idempotency_keys(&self, set: &mut SiblingSet) {
-        set.forget_requests(self.clocks.corrected(self.effects.now), self.start.config.repair.request_memory);
+        let now = self.effects.now;
+        let has_peers = self.routing.as_ref().is_some_and(|routing| routing.rings.layout().len() > 1);
+        if has_peers && (self.clocks.is_only_clock(now) || self.is_clock_unchecked()) {
+            set.limit_requests();
+        } else {
+            set.forget_requests(self.clocks.corrected(now), self.start.config.repair.request_memory);
+        }
     }
 
     /// Queues a task for this step, attributed to the current cause.

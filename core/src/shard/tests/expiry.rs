@@ -274,6 +274,16 @@ fn one_wrong_clock_lets_no_retry_undo_a_deletion() {
 }
 
 #[test]
+fn a_clock_that_has_not_been_compared_yet_expires_no_idempotency_key() {
+    let (mut cluster, key) = collecting();
+    check(&mut cluster, "a", of(3, idempotent(&key, "once", 1)), "once");
+    check(&mut cluster, "a", of(3, put(&key, "2")), "2");
+    cluster.loses = |message| matches!(message, ShardMessage::Collection(_));
+    set_clock(&mut cluster, "c", DAY_MS);
+    check(&mut cluster, "c", idempotent(&key, "once", 1), "2");
+}
+
+#[test]
 fn reads_are_not_forwarded_to_an_owner_whose_clock_has_jumped_ahead() {
     let (mut cluster, key) = with_strategy(Strategy::Siblings);
     check(&mut cluster, "d", with_ttl(3_600, put(&key, "1")), "1");
