@@ -86,11 +86,17 @@ impl SiblingSet {
     }
 
     /// Removes the oldest idempotency keys beyond [`limits::REQUESTS_REMEMBERED_MAX`]. Those without a time are newest.
+    /// Among them, the age is the number of later ones of the same actor.
     pub(crate) fn limit_requests(&mut self) {
         let excess = self.past.len().saturating_sub(limits::REQUESTS_REMEMBERED_MAX);
         if excess > 0 {
-            let mut by_age: Vec<_> =
-                self.past.iter().map(|(dot, past)| ((past.noticed_ms == 0, past.noticed_ms), dot)).collect();
+            let undated: Vec<Dot> =
+                self.past.iter().filter(|(_, past)| past.noticed_ms == 0).map(|(dot, _)| dot).collect();
+            let later = |dot: Dot| undated.iter().filter(|other| other.actor == dot.actor && **other > dot).count();
+            let order = |dot, noticed_ms| {
+                if noticed_ms == 0 { (u64::MAX, Reverse(later(dot))) } else { (noticed_ms, Reverse(0)) }
+            };
+            let mut by_age: Vec<_> = self.past.iter().map(|(dot, past)| (order(dot, past.noticed_ms), dot)).collect();
             by_age.sort_unstable();
             for (_, dot) in by_age.into_iter().take(excess) {
                 self.past.remove(dot);

@@ -197,8 +197,8 @@ impl<S: Storage> Context<S> {
     /// time, and only once the clock has been compared.
     pub(in crate::shard) fn prune_idempotency_keys(&self, set: &mut SiblingSet) {
         let now = self.effects.now;
-        let has_peers = self.routing.as_ref().is_some_and(|routing| routing.rings.layout().len() > 1);
-        if has_peers && (self.clocks.is_only_clock(now) || self.is_clock_unchecked()) {
+        let compares_clocks = self.supports_expiry() && self.routing().rings.layout().len() > 1;
+        if compares_clocks && (self.clocks.is_only_clock(now) || self.is_clock_unchecked_globally()) {
             set.limit_requests();
         } else {
             set.forget_requests(self.clocks.corrected(now), self.start.config.repair.request_memory);

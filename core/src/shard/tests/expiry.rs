@@ -284,6 +284,21 @@ fn a_clock_that_has_not_been_compared_yet_expires_no_idempotency_key() {
 }
 
 #[test]
+fn owners_that_cannot_compare_their_clocks_remember_the_latest_idempotency_keys() {
+    for (first, then) in [("a", "c"), ("c", "a")] {
+        let (mut cluster, key) = collecting();
+        cluster.loses = |message| matches!(message, ShardMessage::Collection(_));
+        set_all_clocks(&mut cluster, DAY_MS);
+        for number in 0..=limits::REQUESTS_REMEMBERED_MAX as u128 {
+            check(&mut cluster, first, of(3, idempotent(&key, "old", 2 + number)), "old");
+        }
+        check(&mut cluster, then, of(3, idempotent(&key, "once", 1)), "once");
+        check(&mut cluster, then, of(3, put(&key, "2")), "2");
+        check(&mut cluster, then, idempotent(&key, "once", 1), "2");
+    }
+}
+
+#[test]
 fn reads_are_not_forwarded_to_an_owner_whose_clock_has_jumped_ahead() {
     let (mut cluster, key) = with_strategy(Strategy::Siblings);
     check(&mut cluster, "d", with_ttl(3_600, put(&key, "1")), "1");
