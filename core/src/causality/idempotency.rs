@@ -92,7 +92,10 @@ impl SiblingSet {
         if excess > 0 {
             let undated: Vec<Dot> =
                 self.past.iter().filter(|(_, past)| past.noticed_ms == 0).map(|(dot, _)| dot).collect();
-            let later = |dot: Dot| undated.iter().filter(|other| other.actor == dot.actor && **other > dot).count();
+            let later = |dot: Dot| {
+                undated[undated.partition_point(|other| *other <= dot)..]
+                    .partition_point(|other| other.actor == dot.actor)
+            };
             let order = |dot, noticed_ms| {
                 if noticed_ms == 0 { (u64::MAX, Reverse(later(dot))) } else { (noticed_ms, Reverse(0)) }
             };

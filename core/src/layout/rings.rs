@@ -272,7 +272,7 @@ impl Rings {
     }
 
     /// Returns the layout of a version, or the oldest known one after it.
-    fn of_version(&self, version: u64) -> &Active {
+    pub(crate) fn of_version(&self, version: u64) -> &Active {
         self.since(version).first().map_or_else(|| self.newest(), Arc::as_ref)
     }
 
@@ -390,11 +390,6 @@ impl Rings {
     /// a pull is fenced like a read.
     pub(crate) fn fences_pulls(&self, under: u64, target: &Active) -> bool {
         under.saturating_add(1) < target.id.version && self.changes_replication(under, target)
-    }
-
-    /// Returns `true` if `source` owns the position under the layout of version `under`, as `target` sees it.
-    pub(crate) fn is_owner_under(&self, source: &NodeId, under: u64, target: &NodeId, at: Position) -> bool {
-        self.seen_by(target).of_version(under).ring.preference_list(at).primaries().contains(source)
     }
 
     /// Returns `true` if `source`, as an owner under version `under`, transfers the position to `target`, which will

@@ -109,7 +109,7 @@ pub struct Start {
     pub node: NodeId,
     /// The actor id under which its store issues dots.
     pub actor: ActorId,
-    /// The number of times the store has been opened. Distinguishes requests from different runs.
+    /// The store's boot counter, which increases at every start. Distinguishes requests from different runs.
     pub boot: u64,
     /// The index of this shard in its process, from 0.
     pub index: u32,

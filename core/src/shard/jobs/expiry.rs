@@ -77,11 +77,8 @@ fn long_ago<S: Storage>(context: &Context<S>) -> WallTime {
 
 /// Returns true if this node cannot compare its clock, and no owner in its region could restore what it drops too early.
 fn must_keep_values<S: Storage>(context: &Context<S>) -> bool {
-    let is_only_replica = |rings: &Rings| {
-        rings.layout().len() > 1 && (rings.ring().owners().len() == 1 || rings.replication().n.get() == 1)
-    };
-    context.clocks.is_only_clock(context.effects.now)
-        && context.routing.as_ref().is_some_and(|routing| is_only_replica(&routing.rings))
+    let is_only_replica = |rings: &Rings| rings.ring().owners().len() == 1 || rings.replication().n.get() == 1;
+    context.lacks_other_clocks() && is_only_replica(&context.routing().rings)
 }
 
 fn prefetch_page<S: Storage>(context: &Context<S>, slice: Slice, from: &[u8]) {

@@ -7,7 +7,7 @@
 //! requests that do not include the new owner.
 //!
 //! Owners that lost their data one after another may end up waiting for each other. Once no other source is left, they
-//! exchange what they have, and pull the leftovers of all other nodes. Fewer stores than a write quorum may have lost their
+//! pull the leftovers of all other nodes, and exchange what they have. Fewer stores than a write quorum may have lost their
 //! replica of an acknowledged write, so one of these still has it. These objects may have been deleted long ago, so the
 //! synced owners are pulled from again afterwards.
 //!

@@ -81,13 +81,11 @@ fn page_for<S: Storage>(
     let end = end.as_ref().map(<[u8; 8]>::as_slice);
     let limit = PageLimit { rows: limits::PAGE_ROWS_MAX, bytes: limits::PAGE_BYTES_MAX };
     let page = context.scan(&from, end, limit).map_err(Rejection::Storage)?;
-    let rings = &routing.rings;
+    let rings = routing.rings.seen_by(requester);
     let is_shared = |at| {
-        let is_owner = || rings.is_owner_under(&routing.me, wanted.under, requester, at);
+        let is_owner = || rings.of_version(wanted.under).ring.preference_list(at).primaries().contains(&routing.me);
         rings.transfers(&routing.me, wanted.under, requester, wanted.since, at)
-            || wanted.bare
-                && (wanted.is_to_former_owner(rings.id) || !is_owner())
-                && rings.seen_by(requester).will_own(requester, at)
+            || wanted.bare && (wanted.is_to_former_owner(rings.id) || !is_owner()) && rings.will_own(requester, at)
     };
     let corrupt = page.corrupt.into_iter().find(|key| is_shared(Position::of(key)));
     let is_corrupt = corrupt.is_some();

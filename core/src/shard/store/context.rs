@@ -163,6 +163,15 @@ impl<S: Storage> Context<S> {
         self.clocks.off_ms(self.effects.now)
     }
 
+    fn compares_clocks(&self) -> bool {
+        self.supports_expiry() && self.routing().rings.layout().len() > 1
+    }
+
+    /// Returns true if the cluster has other owners, but this node has no clock to compare its own with.
+    pub(in crate::shard) fn lacks_other_clocks(&self) -> bool {
+        self.compares_clocks() && self.clocks.is_only_clock(self.effects.now)
+    }
+
     /// Returns true if other owners of this region are reachable, but too few members have reported their clocks.
     pub(in crate::shard) fn is_clock_unchecked(&self) -> bool {
         self.is_clock_unchecked_among([self.routing().rings.ring()].into_iter())
@@ -196,12 +205,13 @@ impl<S: Storage> Context<S> {
     /// Drops a set's old idempotency keys. One wrong clock must have no effect, so their age is judged by the corrected
     /// time, and only once the clock has been compared.
     pub(in crate::shard) fn prune_idempotency_keys(&self, set: &mut SiblingSet) {
-        let now = self.effects.now;
-        let compares_clocks = self.supports_expiry() && self.routing().rings.layout().len() > 1;
-        if compares_clocks && (self.clocks.is_only_clock(now) || self.is_clock_unchecked_globally()) {
+        if set.requests_remembered() == 0 {
+            return;
+        }
+        if self.lacks_other_clocks() || self.compares_clocks() && self.is_clock_unchecked_globally() {
             set.limit_requests();
         } else {
-            set.forget_requests(self.clocks.corrected(now), self.start.config.repair.request_memory);
+            set.forget_requests(self.clocks.corrected(self.effects.now), self.start.config.repair.request_memory);
         }
     }
 
