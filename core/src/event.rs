@@ -168,7 +168,7 @@ pub enum LossReason {
 pub enum EventKind {
     /// The process started.
     Started {
-        /// The number of times that this store has been opened.
+        /// This store's boot counter, which increases at every start.
         boot: u64,
     },
     /// The process crashed (simulator only).

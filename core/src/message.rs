@@ -110,7 +110,7 @@ pub enum NodeMessage {
     Life {
         /// The actor under which the store issues dots.
         actor: ActorId,
-        /// The number of times that the store has been opened.
+        /// The store's boot counter, which increases at every start.
         boot: u64,
         /// Distinguishes this process from another with the same node id.
         nonce: u64,

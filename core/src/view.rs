@@ -101,7 +101,7 @@ pub struct NodeView {
     pub not_ready: Option<String>,
     /// Its incarnation.
     pub incarnation: u64,
-    /// The number of times that its store has been opened.
+    /// Its store's boot counter, which increases at every start.
     pub boot: u64,
     /// The actor under which its store issues dots.
     pub actor: ActorId,

@@ -55,7 +55,7 @@ pub struct Member {
     pub stopped: bool,
     /// The actor that issues its dots.
     pub actor: ActorId,
-    /// The number of times its store has been opened.
+    /// Its store's boot counter, which increases at every start.
     pub boot: u64,
     /// Its failure domain.
     pub zone: Zone,

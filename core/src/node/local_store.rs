@@ -2,8 +2,8 @@
 //! vote without data that it once acknowledged. So the shards get no routing snapshot until other members have
 //! confirmed that they remember nothing newer. The check reads no objects.
 //!
-//! Members remember each other's store identity (`Life` in messages): the actor, the number of times the store was
-//! opened (`boot`), the process using it (`nonce`), and a counter (`tick`). The store increments the counter every few
+//! Members remember each other's store identity (`Life` in messages): the actor, a counter that increases at every
+//! start (`boot`), the process using it (`nonce`), and a counter (`tick`). The store increments the counter every few
 //! seconds, and reports it once it is durable.
 //!
 //! A store is stale or cloned if its boot number goes backwards, or if two processes report the same one. A copy taken
@@ -18,6 +18,7 @@
 //! - A copy taken before any other node joined, until a member contacts it.
 //! - A copy whose newer identity is remembered only by members that are considered dead or do not respond within
 //!   [`CONFIRM_TIMEOUT`]. A member that knows that identity only from a layout detects only the actor that it replaced.
+//! - A copy whose actor no responding member knows, and whose boot number is above all that they remember.
 //! - A restore of the whole cluster from copies taken at the same time. Contexts that clients obtained since then cover
 //!   dots that will be reissued. After such a restore, clients must read before they write.
 //!
@@ -66,6 +67,8 @@ pub(super) struct LocalStore {
     /// Distinguishes this process from others with the same name.
     nonce: u64,
     boot: u64,
+    /// The boot number that the cluster remembered for this node when the store entered it.
+    inherited_boot: u64,
     ticks: u64,
     /// The actor under which this store voted before it was excluded and rejoined. It still has that actor's promises.
     former: Option<ActorId>,
@@ -128,7 +131,7 @@ impl LocalStore {
     pub(super) fn new(rows: &Rows, nonce: u64, now: Time) -> Self {
         // A node that is alone has a new actor, and no peer to confirm it.
         let check = IdentityCheck { is_salvaged: rows.is_salvaged, ..IdentityCheck::new(rows.minted, now) };
-        Self { nonce, boot: rows.boot, ticks: rows.ticks, former: rows.former, check }
+        Self { nonce, boot: rows.boot, inherited_boot: 0, ticks: rows.ticks, former: rows.former, check }
     }
 
     pub(super) const fn nonce(&self) -> u64 {
@@ -161,6 +164,19 @@ impl LocalStore {
         self.check = IdentityCheck::new(true, now);
     }
 
+    /// Makes later boots and actors continue from the boot number of an earlier store of this node. With a lower number,
+    /// a member that has not heard of them yet would take them for an old copy.
+    pub(super) fn inherit_boot(&mut self, context: &mut Context<impl Storage>, me: &Member, boot: u64) {
+        if boot > self.highest_boot() {
+            self.inherited_boot = boot.min(TICKS_MAX - 1);
+            self.save(context, me);
+        }
+    }
+
+    fn highest_boot(&self) -> u64 {
+        self.boot.max(self.inherited_boot)
+    }
+
     pub(super) fn save(&self, context: &mut Context<impl Storage>, me: &Member) {
         let mut batch = self.row(me);
         match &self.former {
@@ -171,7 +187,7 @@ impl LocalStore {
     }
 
     fn row(&self, me: &Member) -> Batch {
-        let row = StoreRow { node: me.node.clone(), actor: me.actor, boot: self.boot, ticks: self.ticks };
+        let row = StoreRow { node: me.node.clone(), actor: me.actor, boot: self.highest_boot(), ticks: self.ticks };
         rows::batch(rows::STORE, &row)
     }
 
@@ -324,7 +340,7 @@ impl LocalStore {
         if forgot {
             self.check.origin = ActorOrigin::Reborn;
         }
-        NewActor { boot: self.boot.saturating_add(1), forgot, former, reason: reason.into() }
+        NewActor { boot: self.highest_boot().saturating_add(1), forgot, former, reason: reason.into() }
     }
 
     /// Mints a new actor and persists it before any dot is issued under it. Returns the effects of the new member

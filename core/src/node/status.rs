@@ -26,7 +26,7 @@ impl<S: Storage> Node<S> {
         self.context.me()
     }
 
-    /// Returns the number of times this store has been opened.
+    /// Returns the store's boot number, which increases every time it is opened.
     #[must_use]
     pub const fn boot(&self) -> u64 {
         self.local_store.boot()

@@ -96,7 +96,7 @@ pub struct Start {
     pub node: NodeId,
     /// The actor of its store.
     pub actor: ActorId,
-    /// The number of times that the store has been opened.
+    /// The store's boot counter, which increases at every start.
     pub boot: u64,
     /// The operator's configuration.
     pub config: Config,

@@ -276,6 +276,28 @@ fn a_backup_from_a_single_node_cluster_does_not_take_over_from_its_only_successo
     }
 }
 
+/// C remembers the fourth boot of a store that is lost while C is down. The new store's second boot is no copy of it.
+#[test]
+fn a_wiped_node_that_has_restarted_is_not_stale_to_a_member_that_was_down() {
+    let mut nodes = three();
+    let restart = |nodes: &mut Nodes, name| {
+        let store = nodes.stop(name);
+        begin(nodes, name, store);
+        nodes.run(SECONDS(3));
+    };
+    (0..3).for_each(|_| restart(&mut nodes, "a"));
+    let away = nodes.stop("c");
+    nodes.stop("a");
+    nodes.begin_with("a", &["b"], Config::default(), MemoryStore::default());
+    nodes.run(SECONDS(3));
+    let (wiped, store) = (actor(&nodes, "a"), nodes.stop("a"));
+    begin(&mut nodes, "c", away);
+    begin(&mut nodes, "a", store);
+    nodes.run(SECONDS(8));
+    assert_eq!(actor(&nodes, "a"), wiped);
+    assert!(!is_unconfirmed(&nodes, "a"));
+}
+
 /// A message from a lost store is delayed, and arrives after those of its replacement.
 #[test]
 fn a_late_message_from_a_lost_store_does_not_invalidate_the_current_one() {

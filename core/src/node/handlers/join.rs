@@ -91,6 +91,9 @@ impl<S: Storage> Node<S> {
                 self.mint_actor(self.local_store.change_cluster());
             }
             self.local_store.enter_cluster(self.context.now());
+            if let Some(earlier) = members.iter().find(|member| member.node == *self.id()) {
+                self.local_store.inherit_boot(&mut self.context, self.membership.me(), earlier.boot);
+            }
             self.context.start.adopt_replication(layout.chain.last());
             let history = History::from_gossip(&layout, &self.context.start.config.cluster);
             self.enter_cluster(Identity { cluster, secret }, history);

@@ -198,7 +198,7 @@ enum Line {
 
 fn line(kind: &EventKind) -> Option<Line> {
     let text = match kind {
-        EventKind::Started { boot } => format!("started for the {} time with this store", ordinal(*boot)),
+        EventKind::Started { boot } => format!("started with boot counter {boot}"),
         EventKind::Founded { cluster } => format!("bootstrapped cluster {cluster}"),
         // A new address or tag is not a state transition.
         EventKind::MemberChanged { change } if change.kind == ChangeKind::Updated => return None,
@@ -260,17 +260,6 @@ pub(crate) const fn state_text(state: State) -> &'static str {
         State::Dead => "dead",
         State::Left => "left",
     }
-}
-
-fn ordinal(number: u64) -> String {
-    let ending = match (number % 10, number % 100) {
-        (_, 11..=13) => "th",
-        (1, _) => "st",
-        (2, _) => "nd",
-        (3, _) => "rd",
-        _ => "th",
-    };
-    format!("{number}{ending}")
 }
 
 /// Returns the name of an operation in logs, metrics and the API.
@@ -360,14 +349,5 @@ mod tests {
             assert!(log.is_new_rejection(&node(&format!("n{number}")), "taken"));
         }
         assert!(log.refusals.len() <= REFUSALS_MAX);
-    }
-
-    #[test]
-    fn ordinals_have_english_suffixes() {
-        for (number, text) in
-            [(1, "1st"), (2, "2nd"), (3, "3rd"), (4, "4th"), (11, "11th"), (112, "112th"), (21, "21st")]
-        {
-            assert_eq!(ordinal(number), text);
-        }
     }
 }

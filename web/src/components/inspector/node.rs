@@ -63,7 +63,7 @@ pub(super) fn panel(model: &Model, node: &NodeView, dispatch: &Dispatch) -> Html
                 if reports {
                     <dt>{"layout version"}</dt><dd>{node.layout_version}</dd>
                     <dt>{"incarnation"}</dt><dd>{node.incarnation}</dd>
-                    <dt>{"started"}</dt><dd>{format::count(node.boot, "time")}</dd>
+                    <dt>{"boot counter"}</dt><dd>{node.boot}</dd>
                 }
             </dl>
             if matches!(standing, NodeStatus::Suspected | NodeStatus::Dead) || !suspecters.is_empty() {
