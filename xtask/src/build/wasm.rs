@@ -16,6 +16,9 @@ use crate::support::workspace::Workspace;
 /// Outside a release, all binaries share the core with planted bugs, so that it is compiled once.
 const PLANTED: &str = "--features=quorate-web/planted";
 
+/// Optimised for size, the core builds sooner, and a browser has less to compile for every page that a test opens.
+const CORE_FOR_TESTS: &str = r#"--config=profile.test.package.quorate-core.opt-level="s""#;
+
 /// Builds the web UI's binaries, unoptimised.
 pub(crate) fn for_dev(workspace: &Workspace) -> Result<Artifacts> {
     let mut cargo = workspace.cargo();
@@ -26,7 +29,7 @@ pub(crate) fn for_dev(workspace: &Workspace) -> Result<Artifacts> {
 /// Builds everything for the tests, with a core that is fast enough to simulate minutes.
 pub(crate) fn for_tests(workspace: &Workspace) -> Result<Artifacts> {
     let mut cargo = workspace.cargo();
-    cargo.args(["build", "--profile=test", "--package=quorate-web", "--package=quorate-wasm"]);
+    cargo.args(["build", "--profile=test", CORE_FOR_TESTS, "--package=quorate-web", "--package=quorate-wasm"]);
     cargo.args(["--lib", "--bins", "--test=components", PLANTED]);
     Artifacts::of(cargo)
 }
