@@ -199,6 +199,7 @@ enum Line {
 fn line(kind: &EventKind) -> Option<Line> {
     let text = match kind {
         EventKind::Started { boot } => format!("started with boot counter {boot}"),
+        EventKind::ActorMinted { reason, .. } => format!("new store identity: {reason}"),
         EventKind::Founded { cluster } => format!("bootstrapped cluster {cluster}"),
         // A new address or tag is not a state transition.
         EventKind::MemberChanged { change } if change.kind == ChangeKind::Updated => return None,
