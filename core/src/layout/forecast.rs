@@ -94,7 +94,8 @@ impl LayoutSnapshot {
 
     /// Returns `true` if an owner cannot serve reads of a slice under `reading` until it has pulled it. That includes
     /// a store that has replaced the one that `reading` names.
-    pub(crate) fn lacks(&self, node: &NodeId, slice: Slice, reading: &Layout) -> bool {
+    #[must_use]
+    pub fn lacks(&self, node: &NodeId, slice: Slice, reading: &Layout) -> bool {
         let is_replaced = reading.last_store(node) != self.history.layout().last_store(node);
         self.is_still_pulling(node, slice) || is_replaced && !self.is_synced(node, slice)
     }

@@ -298,6 +298,24 @@ fn five_filled() -> Cluster {
     cluster
 }
 
+#[test]
+fn the_risk_of_a_force_includes_owners_that_have_not_refilled() {
+    let mut cluster = five_filled();
+    let seeds = cluster.addresses();
+    cluster.nodes[4].kill();
+    for index in 0..2 {
+        let before = layout(&cluster.nodes[2])["version"].clone();
+        let node = &mut cluster.nodes[index];
+        node.kill();
+        std::fs::remove_dir_all(&node.directory).expect("removed");
+        node.start(&seeds);
+        wait_until("the new store is readmitted", || layout(&cluster.nodes[2])["version"] != before);
+    }
+    let response = cluster.nodes[2].post("/api/v1/layout/force", &json!({ "lost": ["node-5"] }));
+    let message = rejected(&response, 400, "invalid_argument");
+    assert!(response.json()["error"]["risk"]["last_writes_at_risk_percent"].as_f64() > Some(0.0), "{message}");
+}
+
 /// Runs a command against a node. Returns whether it succeeded, and all that it printed.
 fn command(node: &Node, arguments: &str) -> (bool, String) {
     let arguments: Vec<&str> = arguments.split(' ').collect();

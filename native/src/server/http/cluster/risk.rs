@@ -25,11 +25,13 @@ impl Risk {
     pub(crate) fn of(rings: &Rings, layout_snapshot: &LayoutSnapshot, lost: &[NodeId]) -> Self {
         let (mut all, mut gone, mut doubtful) = (0_u128, 0_u128, 0_u128);
         for slice in Slice::all() {
-            let (mut first, write_quorum) = (slice.first(), usize::from(rings.reading(slice).replication().w.get()));
+            let reading = rings.reading(slice);
+            let (mut first, write_quorum) = (slice.first(), usize::from(reading.replication().w.get()));
             // The data is with the owners that serve reads; the newest layout may not have the lost nodes any more.
             for last in rings.cuts(slice) {
                 let width = u128::from(last.0 - first.0) + 1;
-                let lacks = |owner: &&NodeId| lost.contains(owner) || layout_snapshot.is_still_pulling(owner, slice);
+                let lacks =
+                    |owner: &&NodeId| lost.contains(owner) || layout_snapshot.lacks(owner, slice, &reading.layout);
                 // A region's latest writes may not have reached the others.
                 let loses_quorum = |owners: &[NodeId]| {
                     owners.iter().any(|owner| lost.contains(owner))
