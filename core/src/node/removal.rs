@@ -19,7 +19,7 @@ const CHECK_TIMEOUT: Duration = Duration::from_secs(2);
 /// A check in progress.
 #[derive(Clone, Debug)]
 pub(super) struct RemovalCheck {
-    /// The owners that have not responded since the check began.
+    /// The owners, and the members of added regions, that have not responded since the check began.
     pub(super) outstanding: SortedSet<NodeId>,
     until: Time,
 }
@@ -49,14 +49,22 @@ impl RemovalCheck {
             return Ok(true);
         }
         let (now, is_first) = (context.now(), check.is_none());
-        let begin =
-            || Self { outstanding: other_owners(membership, history, State::is_present), until: now + CHECK_TIMEOUT };
-        let Self { outstanding, until } = check.get_or_insert_with(begin);
+        let is_added = |node: &&NodeId| !keeps_regions && *node != context.me() && !history.layout().is_owner(node);
+        let Self { outstanding, until } = check.get_or_insert_with(|| {
+            let mut outstanding = other_owners(membership, history, State::is_present);
+            outstanding.extend(next.owners().filter(is_added).cloned());
+            Self { outstanding, until: now + CHECK_TIMEOUT }
+        });
         if is_first && !outstanding.is_empty() {
             return Ok(false);
         }
+        // A store that is already lost could never vote, so no later layout could be decided.
+        if 2 * next.owners().filter(is_added).filter(|node| outstanding.contains(*node)).count() >= next.len() {
+            return if now < *until { Ok(false) } else { Err(ChangeError::NoMajority { owners: next.len() }) };
+        }
         let mut layout_snapshot = layout_snapshot(context, membership, history);
-        layout_snapshot.down.extend(outstanding.iter().filter(|node| !layout_snapshot.left.contains(*node)).cloned());
+        let owners = other_owners(membership, history, State::is_present);
+        layout_snapshot.down.extend(outstanding.iter().filter(|node| owners.contains(*node)).cloned());
         let nodes = layout_snapshot.blockers_of(next);
         if nodes.is_empty() || now < *until {
             return Ok(nodes.is_empty());
