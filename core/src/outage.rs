@@ -80,14 +80,8 @@ impl ByAvailability {
 }
 
 impl Outage {
-    /// Computes the availability of every range under the default quorums of each layout.
-    #[must_use]
-    pub fn current(rings: &Rings, is_down: impl Fn(&NodeId) -> bool) -> Self {
-        Self::classify(rings, None, None, is_down)
-    }
-
-    /// Like [`Self::current`]. While owners that are down block a pull, a live owner does not count for reads of the
-    /// slices that it has not synced.
+    /// Computes the availability of every range under the default quorums of each layout. While owners that are down
+    /// block a pull, a live owner does not count for reads of the slices that it has not synced.
     #[must_use]
     pub fn with_blocked_pulls(rings: &Rings, snapshot: &LayoutSnapshot, is_down: impl Fn(&NodeId) -> bool) -> Self {
         Self::classify(rings, None, (!snapshot.blockers().is_empty()).then_some(snapshot), is_down)

@@ -3,7 +3,7 @@
 //! confirmed that they remember nothing newer. The check reads no objects.
 //!
 //! Members remember each other's store identity (`Life` in messages): the actor, a counter that increases at every
-//! start (`boot`), the process using it (`nonce`), and a counter (`tick`). The store increments the counter every few
+//! start (`boot`), the process using it (`nonce`), and a counter (`tick`). The store increments the tick every few
 //! seconds, and reports it once it is durable.
 //!
 //! A store is stale or cloned if its boot number goes backwards, or if two processes report the same one. A copy taken

@@ -1,6 +1,7 @@
 //! The safety check before an owner is removed, or the replication or the regions change: a change whose rebalancing
 //! could never complete is rejected. The owners are pinged first, because failure detection takes seconds.
 
+use alloc::vec::Vec;
 use core::time::Duration;
 
 use super::context::Context;
@@ -49,21 +50,18 @@ impl RemovalCheck {
             return Ok(true);
         }
         let (now, is_first) = (context.now(), check.is_none());
-        let is_added = |node: &&NodeId| !keeps_regions && *node != context.me() && !history.layout().is_owner(node);
-        let Self { outstanding, until } = check.get_or_insert_with(|| {
-            let mut outstanding = other_owners(membership, history, State::is_present);
-            outstanding.extend(next.owners().filter(is_added).cloned());
-            Self { outstanding, until: now + CHECK_TIMEOUT }
-        });
+        let owners = other_owners(membership, history, State::is_present);
+        let added = if keeps_regions { Vec::new() } else { added_owners(context.me(), history.layout(), next) };
+        let begin = || Self { outstanding: owners.iter().chain(&added).cloned().collect(), until: now + CHECK_TIMEOUT };
+        let Self { outstanding, until } = check.get_or_insert_with(begin);
         if is_first && !outstanding.is_empty() {
             return Ok(false);
         }
         // A store that is already lost could never vote, so no later layout could be decided.
-        if 2 * next.owners().filter(is_added).filter(|node| outstanding.contains(*node)).count() >= next.len() {
+        if 2 * added.iter().filter(|node| outstanding.contains(*node)).count() >= next.len() {
             return if now < *until { Ok(false) } else { Err(ChangeError::NoMajority { owners: next.len() }) };
         }
         let mut layout_snapshot = layout_snapshot(context, membership, history);
-        let owners = other_owners(membership, history, State::is_present);
         layout_snapshot.down.extend(outstanding.iter().filter(|node| owners.contains(*node)).cloned());
         let nodes = layout_snapshot.blockers_of(next);
         if nodes.is_empty() || now < *until {
@@ -75,6 +73,11 @@ impl RemovalCheck {
             has_majority: layout_snapshot.has_majority(),
         })
     }
+}
+
+/// Returns the other nodes that become owners in `next`.
+fn added_owners(me: &NodeId, layout: &Layout, next: &Layout) -> Vec<NodeId> {
+    next.owners().filter(|node| *node != me && !layout.is_owner(node)).cloned().collect()
 }
 
 /// Returns a snapshot for working out which nodes a layout change is waiting for.

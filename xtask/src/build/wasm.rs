@@ -16,7 +16,7 @@ use crate::support::workspace::Workspace;
 /// Outside a release, all binaries share the core with planted bugs, so that it is compiled once.
 const PLANTED: &str = "--features=quorate-web/planted";
 
-/// Optimised for size, the core builds sooner, and a browser has less to compile for every page that a test opens.
+/// Optimised for size, the core builds sooner.
 const CORE_FOR_TESTS: &str = r#"--config=profile.test.package.quorate-core.opt-level="s""#;
 
 /// Builds the web UI's binaries, unoptimised.
