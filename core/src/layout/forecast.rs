@@ -96,8 +96,13 @@ impl LayoutSnapshot {
     /// a store that has replaced the one that `reading` names.
     #[must_use]
     pub fn lacks(&self, node: &NodeId, slice: Slice, reading: &Layout) -> bool {
-        let is_replaced = reading.last_store(node) != self.history.layout().last_store(node);
-        self.is_still_pulling(node, slice) || is_replaced && !self.is_synced(node, slice)
+        self.is_still_pulling(node, slice) || self.is_refilling(node, slice, reading)
+    }
+
+    /// Returns `true` if an owner has lost the store that `reading` names, and has not finished pulling a slice since.
+    #[must_use]
+    pub fn is_refilling(&self, node: &NodeId, slice: Slice, reading: &Layout) -> bool {
+        reading.last_store(node) != self.history.layout().last_store(node) && !self.is_synced(node, slice)
     }
 
     fn is_synced(&self, node: &NodeId, slice: Slice) -> bool {

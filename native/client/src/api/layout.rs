@@ -308,7 +308,7 @@ pub struct LayoutForceRequest<N = String> {
 pub struct LayoutRisk {
     /// The nodes that would be forced out.
     pub lost: Vec<String>,
-    /// The share of keys with no surviving owner, 0 to 100.
+    /// The share of keys whose owners are all lost, or still refilling after a wipe, 0 to 100.
     pub no_copy_left_percent: f64,
     /// The share of keys whose latest acknowledged writes may exist only on lost owners.
     pub last_writes_at_risk_percent: f64,

@@ -471,7 +471,7 @@ fn risk_text(risk: &LayoutRisk) -> String {
         )
     });
     format!(
-        "Nodes to force out: {}\n  {:?}% of all keys have no owner left: they are lost\n  {:?}% of all keys may have \
+        "Nodes to force out: {}\n  {:?}% of all keys have no replica left: they are lost\n  {:?}% of all keys may have \
          lost their last acknowledged writes\n  if one of these nodes is still alive, it is overruled, and data that \
          only it holds is lost\n{also_down}",
         risk.lost.join(", "),

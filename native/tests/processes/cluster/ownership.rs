@@ -313,7 +313,9 @@ fn the_risk_of_a_force_includes_owners_that_have_not_refilled() {
     }
     let response = cluster.nodes[2].post("/api/v1/layout/force", &json!({ "lost": ["node-5"] }));
     let message = rejected(&response, 400, "invalid_argument");
-    assert!(response.json()["error"]["risk"]["last_writes_at_risk_percent"].as_f64() > Some(0.0), "{message}");
+    for share in ["no_copy_left_percent", "last_writes_at_risk_percent"] {
+        assert!(response.json()["error"]["risk"][share].as_f64() > Some(0.0), "{message}");
+    }
 }
 
 /// Runs a command against a node. Returns whether it succeeded, and all that it printed.

@@ -32,15 +32,18 @@ impl Risk {
                 let width = u128::from(last.0 - first.0) + 1;
                 let lacks =
                     |owner: &&NodeId| lost.contains(owner) || layout_snapshot.lacks(owner, slice, &reading.layout);
+                let is_empty =
+                    |owner| lost.contains(owner) || layout_snapshot.is_refilling(owner, slice, &reading.layout);
+                let has_lost = |owners: &[NodeId]| owners.iter().any(|owner| lost.contains(owner));
                 // A region's latest writes may not have reached the others.
                 let loses_quorum = |owners: &[NodeId]| {
-                    owners.iter().any(|owner| lost.contains(owner))
-                        && owners.iter().filter(lacks).count() >= write_quorum.min(owners.len())
+                    has_lost(owners) && owners.iter().filter(lacks).count() >= write_quorum.min(owners.len())
                 };
+                let regions = || rings.owners_by_region(last);
                 all += width;
-                if rings.owners_by_region(last).flatten().all(|owner| lost.contains(owner)) {
+                if regions().any(has_lost) && regions().flatten().all(is_empty) {
                     gone += width;
-                } else if rings.owners_by_region(last).any(loses_quorum) {
+                } else if regions().any(loses_quorum) {
                     doubtful += width;
                 }
                 first = last.next();
@@ -71,7 +74,7 @@ impl fmt::Display for Risk {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(
             f,
-            "without {}, {}% of all keys have no owner left and are lost; {}% may lose their latest acknowledged \
+            "without {}, {}% of all keys have no replica left and are lost; {}% may lose their latest acknowledged \
              writes, because a write quorum of their owners is gone; a lost node that still runs is overruled",
             self.keys.lost.join(", "),
             self.keys.no_copy_left_percent,
