@@ -44,7 +44,7 @@ impl<S: Storage> Node<S> {
     /// Resumes a single-node cluster under a new actor. Data that its store lacks exists nowhere else.
     pub(super) fn resume_single_node(&mut self) {
         let actor = self.actor();
-        let reason = String::from("no other store knows which dots this one issued before");
+        let reason = String::from("a single node takes one at every start, because no peer can verify its store");
         self.context.effects.event_as_cause(|| EventKind::ActorMinted { actor, reason });
         let readmit = Change::Readmit { node: self.id().clone(), store: actor };
         // As the only owner, this node is the majority. If it was not an owner, it waits to be admitted.
