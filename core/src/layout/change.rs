@@ -143,7 +143,7 @@ pub enum PlanError {
 }
 
 impl From<PlanError> for ChangeError {
-    /// For interfaces that cannot describe a [`RegionError`]. Plan a change first to get its reason.
+    /// For interfaces that cannot describe a [`RegionError`]. [`Node::explain`](crate::node::Node::explain) recovers it.
     fn from(error: PlanError) -> Self {
         match error {
             PlanError::Change(error) => error,

@@ -85,6 +85,9 @@ pub enum RegionError {
     /// An owner would move to another region.
     #[error("{0} is an owner in another region: remove it, and wait until it has left")]
     OwnerMoves(NodeId),
+    /// A member of the new region did not respond to pings.
+    #[error("{0} did not respond, so its region was not added: retry once it is reachable, or known to be dead")]
+    Unresponsive(NodeId),
 }
 
 impl Layout {

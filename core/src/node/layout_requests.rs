@@ -11,7 +11,7 @@ use super::peer_stores::PeerStores;
 use super::removal::RemovalCheck;
 use super::versions::Versions;
 use crate::id::{NodeId, Token};
-use crate::layout::{Change, ChangeError, ChangeSet, History, Layout, LayoutId};
+use crate::layout::{Change, ChangeError, ChangeSet, History, Layout, LayoutId, PlanError};
 use crate::limits;
 use crate::membership::Membership;
 use crate::storage::Storage;
@@ -44,35 +44,44 @@ struct PendingRequest {
     check: Option<RemovalCheck>,
 }
 
-/// The pending requests, oldest first.
+/// The pending requests.
 #[derive(Clone, Debug, Default)]
-pub(super) struct LayoutRequests(VecDeque<PendingRequest>);
+pub(super) struct LayoutRequests {
+    /// Oldest first.
+    queue: VecDeque<PendingRequest>,
+    /// The reason why the last invalid request was rejected.
+    pub(super) last_error: Option<PlanError>,
+}
 
 impl LayoutRequests {
     /// Queues a request. Returns false if it was rejected.
     pub(super) fn push(&mut self, context: &mut Context<impl Storage>, token: Token, request: Wanted) -> bool {
-        let waiting = self.0.len();
+        let waiting = self.queue.len();
         if waiting >= REQUESTS_MAX {
             respond(context, token, Err(ChangeError::TooManyWaiting { waiting }));
             return false;
         }
         let until = context.now() + REQUEST_TIMEOUT;
-        self.0.push_back(PendingRequest { token, request, until, wanted: None, check: None });
+        self.queue.push_back(PendingRequest { token, request, until, wanted: None, check: None });
         true
     }
 
     pub(super) fn next_timeout(&self) -> Option<Time> {
-        self.0.front().map(|request| request.until)
+        self.queue.front().map(|request| request.until)
     }
 
     /// Records that a node is up. Returns true if the oldest request was waiting only for it.
     pub(super) fn note_message(&mut self, from: &NodeId) -> bool {
-        self.0.front_mut().and_then(|request| request.check.as_mut()).is_some_and(|check| check.note_message(from))
+        self.queue.front_mut().and_then(|request| request.check.as_mut()).is_some_and(|check| check.note_message(from))
     }
 
     /// Yields the owners that the oldest request's removal check is waiting for.
     pub(super) fn awaited(&self) -> impl Iterator<Item = &NodeId> {
-        self.0.front().and_then(|request| request.check.as_ref()).into_iter().flat_map(|check| check.outstanding.iter())
+        self.queue
+            .front()
+            .and_then(|request| request.check.as_ref())
+            .into_iter()
+            .flat_map(|check| check.outstanding.iter())
     }
 
     /// Fails the requests that have timed out.
@@ -84,7 +93,7 @@ impl LayoutRequests {
 
     /// Completes the requests that a new layout satisfies.
     pub(super) fn complete(&mut self, context: &mut Context<impl Storage>, layout: LayoutId) {
-        while self.0.front().is_some_and(|request| request.wanted == Some(layout)) {
+        while self.queue.front().is_some_and(|request| request.wanted == Some(layout)) {
             self.respond_to_oldest(context, Ok(layout));
         }
     }
@@ -100,7 +109,7 @@ impl LayoutRequests {
         versions: &Versions,
     ) -> Option<Layout> {
         loop {
-            let request = self.0.front_mut()?;
+            let request = self.queue.front_mut()?;
             // An earlier proposal may still be chosen, so a request that was proposed once is not checked again.
             let is_checked = request.wanted.is_some() || request.request == Wanted::Revert;
             let result =
@@ -111,13 +120,16 @@ impl LayoutRequests {
                 });
             match result {
                 Ok(next) => return next.inspect(|next| request.wanted = Some(next.id())),
-                Err(error) => self.respond_to_oldest(context, Err(error)),
+                Err(error) => {
+                    self.last_error = Some(error.clone());
+                    self.respond_to_oldest(context, Err(error.into()));
+                }
             }
         }
     }
 
     fn respond_to_oldest(&mut self, context: &mut Context<impl Storage>, result: Result<LayoutId, ChangeError>) {
-        respond(context, self.0.pop_front().expect("the queue is not empty").token, result);
+        respond(context, self.queue.pop_front().expect("the queue is not empty").token, result);
     }
 }
 
@@ -133,12 +145,12 @@ fn layout_for(
     stores: &PeerStores,
     versions: &Versions,
     request: &Wanted,
-) -> Result<Layout, ChangeError> {
+) -> Result<Layout, PlanError> {
     let (layout, active, cluster) = (history.layout(), history.active().count(), &context.start.config.cluster);
     match request {
-        _ if active >= limits::LAYOUTS_ACTIVE_MAX => Err(ChangeError::TooManyActive { active }),
+        _ if active >= limits::LAYOUTS_ACTIVE_MAX => Err(ChangeError::TooManyActive { active }.into()),
         Wanted::Changes { base: Some(planned), .. } if *planned != layout.version() => {
-            Err(ChangeError::Stale { planned: *planned, current: layout.version() })
+            Err(ChangeError::Stale { planned: *planned, current: layout.version() }.into())
         }
         Wanted::Changes { set, .. } => {
             versions.check_raise(context, membership, history, &set.changes)?;
@@ -146,9 +158,9 @@ fn layout_for(
             // The changes must also be valid on their own.
             admission.plan(set, cluster)?;
             let changes = stores.with_readmissions(membership, layout, &set.changes);
-            Ok(admission.plan(&ChangeSet { changes, ..set.clone() }, cluster)?)
+            admission.plan(&ChangeSet { changes, ..set.clone() }, cluster)
         }
-        Wanted::Revert => layout.reverted_to(history.revertible().ok_or(ChangeError::NothingToRevert)?, cluster),
+        Wanted::Revert => Ok(layout.reverted_to(history.revertible().ok_or(ChangeError::NothingToRevert)?, cluster)?),
     }
 }
 

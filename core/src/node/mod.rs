@@ -171,7 +171,7 @@ impl<S: Storage> Node<S> {
     }
 
     /// Like a [step](Self::step) with [`LayoutRequest::Changes`], for changes that may include the replication and
-    /// the regions. The response is [`Output::LayoutChanged`]. Only [`Self::plan_all`] says what is wrong with a region.
+    /// the regions. The response is [`Output::LayoutChanged`]. [`Self::explain`] says what is wrong with a region.
     pub fn change_layout(&mut self, now: Time, token: Token, base: Option<u64>, set: ChangeSet) -> Outputs<'_, Output> {
         self.step_with(now, |node| node.queue_layout_request(token, Wanted::Changes { base, set }))
     }

@@ -7,7 +7,7 @@ use core::time::Duration;
 use super::context::Context;
 use super::left_members;
 use crate::id::NodeId;
-use crate::layout::{ChangeError, History, Layout, LayoutSnapshot};
+use crate::layout::{ChangeError, History, Layout, LayoutSnapshot, PlanError, RegionError};
 use crate::membership::{Membership, State};
 use crate::planted::planted;
 use crate::sorted::SortedSet;
@@ -39,7 +39,7 @@ impl RemovalCheck {
         membership: &Membership,
         history: &History,
         next: &Layout,
-    ) -> Result<bool, ChangeError> {
+    ) -> Result<bool, PlanError> {
         let removes = history.layout().owners().any(|node| !next.is_owner(node));
         planted!(context.bugs(), RemoveWithoutQuorum, return Ok(true));
         let keeps_regions = next.region_ids().eq(history.layout().region_ids());
@@ -57,9 +57,9 @@ impl RemovalCheck {
         if is_first && !outstanding.is_empty() {
             return Ok(false);
         }
-        // A store that is already lost could never vote, so no later layout could be decided.
-        if 2 * added.iter().filter(|node| outstanding.contains(*node)).count() >= next.len() {
-            return if now < *until { Ok(false) } else { Err(ChangeError::NoMajority { owners: next.len() }) };
+        // A store that is already lost would neither pull nor vote.
+        if let Some(silent) = added.into_iter().find(|node| outstanding.contains(node)) {
+            return if now < *until { Ok(false) } else { Err(RegionError::Unresponsive(silent).into()) };
         }
         let mut layout_snapshot = layout_snapshot(context, membership, history);
         layout_snapshot.down.extend(outstanding.iter().filter(|node| owners.contains(*node)).cloned());
@@ -67,11 +67,8 @@ impl RemovalCheck {
         if nodes.is_empty() || now < *until {
             return Ok(nodes.is_empty());
         }
-        Err(ChangeError::Blocked {
-            nodes,
-            remedy: layout_snapshot.remedy(),
-            has_majority: layout_snapshot.has_majority(),
-        })
+        let (remedy, has_majority) = (layout_snapshot.remedy(), layout_snapshot.has_majority());
+        Err(ChangeError::Blocked { nodes, remedy, has_majority }.into())
     }
 }
 

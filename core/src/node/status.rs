@@ -139,6 +139,13 @@ impl<S: Storage> Node<S> {
         Ok((next, plan))
     }
 
+    /// Returns the full reason for the rejection that [`Self::change_layout`] has just reported.
+    #[must_use]
+    pub fn explain(&self, error: ChangeError) -> PlanError {
+        let last = self.consensus.requests.last_error.clone();
+        last.filter(|last| ChangeError::from(last.clone()) == error).unwrap_or_else(|| error.into())
+    }
+
     /// Returns the layout that forcing these changes would lead to. They may remove a node that remains only in an
     /// older active layout.
     pub fn plan_force(&self, changes: &[Change]) -> Result<Layout, ChangeError> {

@@ -401,6 +401,28 @@ fn a_node_of_an_unknown_region_owns_nothing_until_that_is_added() {
 }
 
 #[test]
+fn a_member_that_has_just_died_does_not_become_an_owner_of_a_new_region() {
+    for (members, dead) in [(1, "D"), (1, "CD"), (2, "DE"), (3, "E"), (3, "DEF")] {
+        let mut world = settled(&setting());
+        start_nodes(&mut world, "us", members);
+        crash(&mut world, dead, CrashEffect::Lost);
+        // A message that is still in flight would count as a response.
+        run(&mut world, ROUND_TRIP);
+        act(&mut world, "A", &RegionAction::Change(RegionChange::Add(region("us"))));
+        run(&mut world, 10 * SECOND);
+        let owners = |world: &World| {
+            let layout = world.layout().expect("there is a cluster");
+            layout.owners().filter(|node| layout.region_of(node) == Some(region("us"))).cloned().collect::<Vec<_>>()
+        };
+        assert!(nodes(dead).iter().all(|node| !owners(&world).contains(node)), "{dead} of {members}");
+        restart(&mut world, dead);
+        run(&mut world, 10 * SECOND);
+        add(&mut world, "us");
+        wait(&mut world, "all members are owners", |world| owners(world).len() == members);
+    }
+}
+
+#[test]
 fn an_unreachable_region_is_neither_evicted_nor_removed() {
     let mut world = cluster(&Setting { nodes: 5, evict_after: Some(10 * SECOND), ..setting() }, 1);
     start_nodes(&mut world, "us", 4);

@@ -120,6 +120,8 @@ fn a_released_cluster_is_upgraded_gains_a_region_and_gives_one_up_under_load() {
     }
     assert!(nodes[0].cli(&["members"]).is_ok_and(|text| text.lines().filter(|row| row.ends_with(" us")).count() == 3));
     wait_until("it can be added", || plan(&nodes[0], json!({ "add_region": "us" })).status == 200);
+    let misdirected = plan(&nodes[3], json!({ "add_region": "us" }));
+    assert!(misdirected.message().contains("send the request to an owner"), "{misdirected:?}");
     run_section("Adding a region", &[0], &nodes[0]);
     settle(nodes);
     nodes[0].wait_log("Set --region eu");
@@ -135,6 +137,26 @@ fn a_released_cluster_is_upgraded_gains_a_region_and_gives_one_up_under_load() {
     clients.wait_writes(20);
     assert_eq!(clients.read_back(&nodes[3..].iter().collect::<Vec<_>>(), 40).missed, 0);
     data::assert_reads(&nodes[4], &fixture, &data::CONTENT);
+}
+
+#[test]
+fn a_region_with_a_silent_member_is_rejected_without_effect() {
+    let root = tempfile::tempdir().expect("a directory");
+    let mut nodes = create(root.path(), &["eu", "us"], 1);
+    let seeds = [nodes[0].address()];
+    for node in &mut nodes {
+        // No member is suspected during the test.
+        node.add_flags(&["--probe-interval", "60s", "--probe-timeout", "30s"]);
+        node.start(&seeds);
+    }
+    let plan = || nodes[0].post("/api/v1/layout/plan", &json!({ "add_region": "us" }));
+    wait_until("it can be added", || plan().status == 200);
+    let change = json!({ "add_region": "us", "base": plan().json()["base"] });
+    nodes[1].signal("STOP");
+    let response = nodes[0].post("/api/v1/layout/apply", &change);
+    assert!(response.status == 409 && response.message().contains("us-1 did not respond"), "{response:?}");
+    nodes[1].signal("CONT");
+    assert_eq!(nodes[0].post("/api/v1/layout/apply", &change).status, 200);
 }
 
 #[test]

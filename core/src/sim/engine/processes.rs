@@ -125,7 +125,10 @@ impl World {
                 }
                 HostOutput::Reply { token, reply } => self.reply(host, token, reply),
                 HostOutput::Listed { token, result } => self.send_page(host, token, *result),
-                HostOutput::Rejected(error) => self.spare(host, error.to_string()),
+                HostOutput::Rejected(error) => {
+                    let reason = self.cluster.hosts[host].control().map(|node| node.explain((*error).clone()));
+                    self.spare(host, reason.map_or_else(|| error.to_string(), |reason| reason.to_string()));
+                }
                 HostOutput::StrongReply { token, reply } => self.send_strong_reply(token, *reply),
                 HostOutput::Sync { part, upto } => {
                     let at = self.cluster.now + self.cluster.hosts[host].sync_takes();

@@ -183,12 +183,10 @@ pub(crate) async fn apply(State(app): State<Arc<App>>, request: Request) -> Resu
         ));
     };
     let changes = app.runtime.node(move |node| layout_change::changes(&body, node)).await??;
-    let result = app.runtime.change_layout(base, changes.clone()).await.ok_or_else(ApiError::interrupted)?;
-    if result == Err(ChangeError::Nothing) {
-        // The members of a new region may have been suspected while the owners waited for them.
-        app.runtime.node(move |node| layout_change::check_regions(node, &changes)).await??;
+    match app.runtime.change_layout(base, changes).await.ok_or_else(ApiError::interrupted)? {
+        Ok(id) => Ok(response::json(&version_of(id))),
+        Err(error) => Err(app.runtime.node(move |node| node.explain(error)).await?.into()),
     }
-    Ok(response::json(&version_of(result?)))
 }
 
 /// Reverts all layout changes in progress.

@@ -7,7 +7,7 @@ use std::time::Duration;
 use quorate_client::api::{LayoutChanges, ReplicationChange};
 use quorate_core::config::{Replication, Strategy};
 use quorate_core::id::{NodeId, Region, Zone};
-use quorate_core::layout::{Change, ChangeError, ChangeSet, ExclusionReason, PlanError, RegionChange};
+use quorate_core::layout::{Change, ChangeError, ChangeSet, ExclusionReason, PlanError, RegionChange, RegionError};
 use quorate_core::limits::FEED_RETENTION_S_MAX;
 use quorate_core::membership::State as MemberState;
 use quorate_core::node::Node;
@@ -87,6 +87,10 @@ pub(super) fn check_regions(node: &Node<Store>, set: &ChangeSet) -> Result<(), A
     }
     let concerns_regions = !set.regions.is_empty() || layout.has_several_regions();
     match concerns_regions.then(|| node.plan_all(set)) {
+        // Members report their stores to the owners only.
+        Some(Err(PlanError::Region(RegionError::Empty(_)))) if !layout.is_owner(node.id()) => Err(ApiError::conflict(
+            format!("{} is not an owner, so it cannot add a region: send the request to an owner", node.id()),
+        )),
         Some(Err(error @ PlanError::Region(_))) => Err(error.into()),
         _ => Ok(()),
     }

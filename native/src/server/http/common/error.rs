@@ -478,6 +478,9 @@ impl From<PlanError> for ApiError {
             PlanError::Region(error @ RegionError::Empty(_)) => {
                 Self::conflict(format!("{error}, with that --region. If they have just joined, retry in a moment"))
             }
+            PlanError::Region(error @ RegionError::Unresponsive(_)) => {
+                Self::conflict(error.to_string()).retryable(true)
+            }
             PlanError::Region(error) => Self::conflict(error.to_string()),
         }
     }
