@@ -149,14 +149,15 @@ fn a_region_with_a_silent_member_is_rejected_without_effect() {
         node.add_flags(&["--probe-interval", "60s", "--probe-timeout", "30s"]);
         node.start(&seeds);
     }
+    wait_members(&nodes[0], 2);
     let plan = || nodes[0].post("/api/v1/layout/plan", &json!({ "add_region": "us" }));
     wait_until("it can be added", || plan().status == 200);
-    let change = json!({ "add_region": "us", "base": plan().json()["base"] });
+    let add = || nodes[0].cli(&["layout", "apply", "--add-region", "us", "--yes"]);
     nodes[1].signal("STOP");
-    let response = nodes[0].post("/api/v1/layout/apply", &change);
-    assert!(response.status == 409 && response.message().contains("us-1 did not respond"), "{response:?}");
+    // An automatic change may outdate a plan.
+    wait_until("the member is named", || add().expect_err("it is rejected").contains("us-1 did not respond"));
     nodes[1].signal("CONT");
-    assert_eq!(nodes[0].post("/api/v1/layout/apply", &change).status, 200);
+    wait_until("the region is added", || add().is_ok());
 }
 
 #[test]
