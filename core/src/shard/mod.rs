@@ -73,6 +73,8 @@ pub struct Shard<S> {
     requests: Requests,
     listings: Listings,
     polls: LogPolls,
+    /// True once this step has served a page of the change log. Further queries wait, so that a step stays short.
+    has_served_log: bool,
     jobs: Jobs,
 }
 
@@ -89,6 +91,7 @@ impl<S: Storage> Shard<S> {
             requests: Requests::default(),
             listings: Listings::default(),
             polls: LogPolls::default(),
+            has_served_log: false,
             jobs,
         })
     }
@@ -159,6 +162,7 @@ impl<S: Storage> Shard<S> {
             self.run_tasks();
             jobs_due = self.jobs.due(&self.context);
         }
+        self.has_served_log = false;
         self.schedule_wake(jobs_due);
         self.context.effects.outputs()
     }
@@ -195,6 +199,11 @@ impl<S: Storage> Shard<S> {
     }
 
     fn serve_once_loaded(&mut self, from: &NodeId, slice: Slice, message: ShardMessage) {
+        let is_query = |list| matches!(FeedMessage::of(list), Some((_, FeedMessage::Query(..))));
+        let is_log_query = matches!(&message, ShardMessage::List(list) if is_query(list));
+        if is_log_query && self.has_served_log {
+            return self.context.wait_for_rows(Waiter::Message { from: from.clone(), slice, message });
+        }
         let context = &self.context;
         let reads = || match &message {
             ShardMessage::Forward { .. } | ShardMessage::ForwardAnswer { .. } | ShardMessage::ChangeAnswer { .. } => {}
@@ -212,6 +221,7 @@ impl<S: Storage> Shard<S> {
             }
             return self.context.wait_for_rows(Waiter::Message { from: from.clone(), slice, message });
         }
+        self.has_served_log |= is_log_query;
         self.serve(from, slice, message);
     }
 
