@@ -58,6 +58,15 @@ pub(super) const fn key_of(message: &ShardMessage) -> Option<&Key> {
     }
 }
 
+/// Returns true for a probe, or what may be the response to one.
+pub(super) const fn is_probe(message: &ShardMessage) -> bool {
+    match message {
+        ShardMessage::Leftovers { entries, .. } => entries.is_empty(),
+        ShardMessage::LeftoversAnswer { .. } => true,
+        _ => false,
+    }
+}
+
 #[derive(Clone, Debug, Default)]
 pub(super) struct LoadQueue {
     waiters: VecDeque<(Option<EventId>, Waiter)>,
@@ -83,13 +92,10 @@ impl LoadQueue {
     /// Returns true if a message must wait for an earlier one. A probe that overtook one would report it as lost.
     pub(super) fn precedes(&self, sender: &NodeId, of: Slice, message: &ShardMessage) -> bool {
         let is_on_path = |(_, waiter): &(_, Waiter)| matches!(waiter, Waiter::Message { from, slice, .. } if *slice == of && from == sender);
-        match message {
-            ShardMessage::Leftovers { entries, .. } if !entries.is_empty() => false,
-            ShardMessage::Leftovers { .. } | ShardMessage::LeftoversAnswer { .. } => {
-                self.waiters.iter().any(is_on_path)
-            }
-            _ => key_of(message).is_some_and(|key| self.has_key(key)),
+        if is_probe(message) {
+            return self.waiters.iter().any(is_on_path);
         }
+        key_of(message).is_some_and(|key| self.has_key(key))
     }
 
     /// Beyond the limits, the oldest waiters are dropped: a message is retried, and a request times out.

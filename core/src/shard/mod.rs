@@ -19,6 +19,7 @@ mod interface;
 mod jobs;
 mod listing;
 mod load_queue;
+mod page_queue;
 mod replica;
 mod report;
 mod requests;
@@ -37,6 +38,7 @@ pub use self::interface::{Input, Output, Start};
 use self::jobs::{Jobs, RoutingChange};
 use self::listing::Listings;
 use self::load_queue::{LoadQueue, Waiter};
+use self::page_queue::{PageQuery, PageQueue};
 use self::replica::{ReplicaWrite, RequestHeader};
 pub use self::report::SharedParts;
 use self::requests::{Reach, Requests};
@@ -58,7 +60,7 @@ use crate::event::EventKind;
 use crate::hash::{Position, Slice};
 use crate::id::{Key, NodeId, RequestId, Token};
 use crate::listing::{Scope, SortedRequest, Target};
-use crate::message::{Envelope, FeedMessage, Message, Rejection, ReplicaResponse, ShardMessage};
+use crate::message::{Envelope, FeedMessage, ListMessage, Message, Rejection, ReplicaResponse, ShardMessage};
 use crate::node::{RoutingSnapshot, StartError, ToShard};
 use crate::prefetch::{POLL_INTERVAL, Prefetch, Prefetcher};
 pub use crate::request::{Operation, Quorum, Reply, Request, Success};
@@ -73,8 +75,7 @@ pub struct Shard<S> {
     requests: Requests,
     listings: Listings,
     polls: LogPolls,
-    /// True once this step has served a page of the change log. Further queries wait, so that a step stays short.
-    has_served_log: bool,
+    pages: PageQueue,
     jobs: Jobs,
 }
 
@@ -91,7 +92,7 @@ impl<S: Storage> Shard<S> {
             requests: Requests::default(),
             listings: Listings::default(),
             polls: LogPolls::default(),
-            has_served_log: false,
+            pages: PageQueue::default(),
             jobs,
         })
     }
@@ -151,6 +152,7 @@ impl<S: Storage> Shard<S> {
 
     fn end_step(&mut self, now: Time) -> Outputs<'_, Output> {
         self.run_tasks();
+        self.serve_next_query();
         self.context.effects.clear_cause();
         self.requests.on_time(&mut self.context);
         self.listings.on_time(&mut self.context);
@@ -162,7 +164,6 @@ impl<S: Storage> Shard<S> {
             self.run_tasks();
             jobs_due = self.jobs.due(&self.context);
         }
-        self.has_served_log = false;
         self.schedule_wake(jobs_due);
         self.context.effects.outputs()
     }
@@ -199,11 +200,30 @@ impl<S: Storage> Shard<S> {
     }
 
     fn serve_once_loaded(&mut self, from: &NodeId, slice: Slice, message: ShardMessage) {
-        let is_query = |list| matches!(FeedMessage::of(list), Some((_, FeedMessage::Query(..))));
-        let is_log_query = matches!(&message, ShardMessage::List(list) if is_query(list));
-        if is_log_query && self.has_served_log {
-            return self.context.wait_for_rows(Waiter::Message { from: from.clone(), slice, message });
+        match &message {
+            ShardMessage::List(list @ ListMessage::Ask { .. }) => match FeedMessage::of(list) {
+                Some(page @ (_, FeedMessage::Page(_))) => self.polls.on_message(&mut self.context, from, slice, page),
+                _ => {
+                    let cause = self.context.effects.cause;
+                    self.pages.push(PageQuery { cause, from: from.clone(), slice, message });
+                }
+            },
+            _ => _ = self.serve_or_wait(from, slice, message),
         }
+    }
+
+    /// Serves the oldest list or feed query whose rows are loaded.
+    fn serve_next_query(&mut self) {
+        while let Some(PageQuery { cause, from, slice, message }) = self.pages.pop() {
+            self.context.effects.cause = cause;
+            if self.serve_or_wait(&from, slice, message) {
+                return self.run_tasks();
+            }
+        }
+    }
+
+    /// Returns false if the message has to wait.
+    fn serve_or_wait(&mut self, from: &NodeId, slice: Slice, message: ShardMessage) -> bool {
         let context = &self.context;
         let reads = || match &message {
             ShardMessage::Forward { .. } | ShardMessage::ForwardAnswer { .. } | ShardMessage::ChangeAnswer { .. } => {}
@@ -215,14 +235,16 @@ impl<S: Storage> Shard<S> {
             message if let Some(key) = load_queue::key_of(message) => context.prefetch_for_replica(key, message),
             message => self.jobs.prefetch(context, from, slice, message),
         };
-        if context.loading.precedes(from, slice, &message) || !context.is_loaded(reads) {
+        let is_behind = context.loading.precedes(from, slice, &message) || self.pages.precedes(from, slice, &message);
+        if is_behind || !context.is_loaded(reads) {
             if matches!(&message, ShardMessage::List(message) if listing::scans_ring(message)) {
                 context.read_ahead(slice);
             }
-            return self.context.wait_for_rows(Waiter::Message { from: from.clone(), slice, message });
+            self.context.wait_for_rows(Waiter::Message { from: from.clone(), slice, message });
+            return false;
         }
-        self.has_served_log |= is_log_query;
         self.serve(from, slice, message);
+        true
     }
 
     fn serve(&mut self, from: &NodeId, slice: Slice, message: ShardMessage) {
@@ -281,7 +303,7 @@ impl<S: Storage> Shard<S> {
             ToShard::Entered => {
                 self.requests.abort_all(&mut self.context);
                 self.listings.end_all(&mut self.context);
-                self.context.loading = LoadQueue::default();
+                (self.context.loading, self.pages) = (LoadQueue::default(), PageQueue::default());
                 self.context.enter_cluster();
                 self.jobs.on_task(&mut self.context, &Task::Entered);
             }
@@ -361,7 +383,8 @@ impl<S: Storage> Shard<S> {
 
     fn schedule_wake(&mut self, jobs_due: Option<Time>) {
         let poll_due = (!self.context.loading.is_empty()).then(|| self.context.effects.now + POLL_INTERVAL);
-        let due = [self.requests.due(), self.listings.due(), self.polls.due(), jobs_due, poll_due]
+        let page_due = (!self.pages.is_empty()).then_some(self.context.effects.now);
+        let due = [self.requests.due(), self.listings.due(), self.polls.due(), jobs_due, poll_due, page_due]
             .into_iter()
             .flatten()
             .min();

@@ -11,6 +11,7 @@ mod hints;
 mod key_index;
 mod listing;
 mod lost;
+mod page_queue;
 mod proposals;
 mod quorum;
 mod tombstone_gc;
@@ -59,6 +60,8 @@ struct Disk {
     rows_read: Cell<usize>,
     /// True if scans of the key index fail.
     has_corrupt_index: bool,
+    /// True if no dry run finds its rows loaded.
+    is_cold: bool,
 }
 
 impl Storage for Disk {
