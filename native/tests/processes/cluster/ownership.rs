@@ -318,6 +318,21 @@ fn the_risk_of_a_force_includes_owners_that_have_not_refilled() {
     }
 }
 
+#[test]
+fn the_risk_of_a_force_includes_wiped_owners_that_no_majority_can_readmit() {
+    let mut cluster = five_filled();
+    let seeds = cluster.addresses();
+    [0, 1, 4].into_iter().for_each(|index| cluster.nodes[index].kill());
+    for node in &mut cluster.nodes[..2] {
+        std::fs::remove_dir_all(&node.directory).expect("removed");
+        node.start(&seeds);
+    }
+    wait_until("keys count as lost", || {
+        let response = cluster.nodes[2].post("/api/v1/layout/force", &json!({ "lost": ["node-5"] }));
+        response.json()["error"]["risk"]["no_copy_left_percent"].as_f64() > Some(0.0)
+    });
+}
+
 /// Runs a command against a node. Returns whether it succeeded, and all that it printed.
 fn command(node: &Node, arguments: &str) -> (bool, String) {
     let arguments: Vec<&str> = arguments.split(' ').collect();

@@ -22,7 +22,13 @@ pub(crate) struct Risk {
 }
 
 impl Risk {
-    pub(crate) fn of(rings: &Rings, layout_snapshot: &LayoutSnapshot, lost: &[NodeId]) -> Self {
+    /// `forced` is the layout that the force would lead to.
+    pub(crate) fn of(rings: &Rings, layout_snapshot: &LayoutSnapshot, lost: &[NodeId], forced: &Layout) -> Self {
+        // Without a majority, the new store of a wiped owner is readmitted only by the force.
+        let has_no_data = |owner: &NodeId| {
+            let stores = forced.role(owner).zip(rings.layout().role(owner));
+            lost.contains(owner) || stores.is_some_and(|(next, present)| next.store != present.store)
+        };
         let (mut all, mut gone, mut doubtful) = (0_u128, 0_u128, 0_u128);
         for slice in Slice::all() {
             let reading = rings.reading(slice);
@@ -31,9 +37,9 @@ impl Risk {
             for last in rings.cuts(slice) {
                 let width = u128::from(last.0 - first.0) + 1;
                 let lacks =
-                    |owner: &&NodeId| lost.contains(owner) || layout_snapshot.lacks(owner, slice, &reading.layout);
+                    |owner: &&NodeId| has_no_data(owner) || layout_snapshot.lacks(owner, slice, &reading.layout);
                 let is_empty =
-                    |owner| lost.contains(owner) || layout_snapshot.is_refilling(owner, slice, &reading.layout);
+                    |owner| has_no_data(owner) || layout_snapshot.is_refilling(owner, slice, &reading.layout);
                 let has_lost = |owners: &[NodeId]| owners.iter().any(|owner| lost.contains(owner));
                 // A region's latest writes may not have reached the others.
                 let loses_quorum = |owners: &[NodeId]| {
