@@ -1,6 +1,6 @@
 //! Operators' requests to change the layout: their queue, their validation and their responses.
 
-use alloc::collections::VecDeque;
+use alloc::collections::{BTreeMap, VecDeque};
 use alloc::vec::Vec;
 use core::time::Duration;
 
@@ -11,7 +11,7 @@ use super::peer_stores::PeerStores;
 use super::removal::RemovalCheck;
 use super::versions::Versions;
 use crate::id::{NodeId, Token};
-use crate::layout::{Change, ChangeError, ChangeSet, History, Layout, LayoutId, PlanError};
+use crate::layout::{Change, ChangeError, ChangeSet, History, Layout, LayoutId, PlanError, RegionError};
 use crate::limits;
 use crate::membership::Membership;
 use crate::storage::Storage;
@@ -49,13 +49,14 @@ struct PendingRequest {
 pub(super) struct LayoutRequests {
     /// Oldest first.
     queue: VecDeque<PendingRequest>,
-    /// The reason why the last invalid request was rejected.
-    pub(super) last_error: Option<PlanError>,
+    /// The reasons of recent rejections that a [`ChangeError`] cannot describe.
+    pub(super) region_errors: BTreeMap<Token, RegionError>,
 }
 
 impl LayoutRequests {
     /// Queues a request. Returns false if it was rejected.
     pub(super) fn push(&mut self, context: &mut Context<impl Storage>, token: Token, request: Wanted) -> bool {
+        self.region_errors.remove(&token);
         let waiting = self.queue.len();
         if waiting >= REQUESTS_MAX {
             respond(context, token, Err(ChangeError::TooManyWaiting { waiting }));
@@ -121,7 +122,12 @@ impl LayoutRequests {
             match result {
                 Ok(next) => return next.inspect(|next| request.wanted = Some(next.id())),
                 Err(error) => {
-                    self.last_error = Some(error.clone());
+                    if let PlanError::Region(error) = &error {
+                        if self.region_errors.len() >= REQUESTS_MAX {
+                            self.region_errors.pop_first();
+                        }
+                        self.region_errors.insert(request.token, error.clone());
+                    }
                     self.respond_to_oldest(context, Err(error.into()));
                 }
             }

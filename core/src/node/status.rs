@@ -12,7 +12,7 @@ use crate::broadcast::UserEvent;
 use crate::causality::ContextSecret;
 use crate::cluster_version::ClusterVersion;
 use crate::config::ClusterConfig;
-use crate::id::{ActorId, Address, ClusterId, NodeId, Region};
+use crate::id::{ActorId, Address, ClusterId, NodeId, Region, Token};
 use crate::layout::{
     Change, ChangeError, ChangeSet, Layout, LayoutSnapshot, Plan, PlanError, Progress, Regional, Rings,
 };
@@ -139,11 +139,11 @@ impl<S: Storage> Node<S> {
         Ok((next, plan))
     }
 
-    /// Returns the full reason for the rejection that [`Self::change_layout`] has just reported.
+    /// Returns the full reason why the last step rejected the [`Self::change_layout`] with this token.
     #[must_use]
-    pub fn explain(&self, error: ChangeError) -> PlanError {
-        let last = self.consensus.requests.last_error.clone();
-        last.filter(|last| ChangeError::from(last.clone()) == error).unwrap_or_else(|| error.into())
+    pub fn explain(&self, token: Token, error: ChangeError) -> PlanError {
+        let reason = self.consensus.requests.region_errors.get(&token).filter(|_| error == ChangeError::Nothing);
+        reason.map_or_else(|| error.into(), |reason| reason.clone().into())
     }
 
     /// Returns the layout that forcing these changes would lead to. They may remove a node that remains only in an

@@ -155,7 +155,14 @@ fn a_region_with_a_silent_member_is_rejected_without_effect() {
     let add = || nodes[0].cli(&["layout", "apply", "--add-region", "us", "--yes"]);
     nodes[1].signal("STOP");
     // An automatic change may outdate a plan.
-    wait_until("the member is named", || add().expect_err("it is rejected").contains("us-1 did not respond"));
+    wait_until("the member is named", || {
+        let base = nodes[0].get("/api/v1/layout").json()["version"].clone();
+        let response = nodes[0].post("/api/v1/layout/apply", &json!({ "add_region": "us", "base": base }));
+        let error = &response.json()["error"];
+        assert_eq!(response.status, 409, "{error}");
+        error["retryable"] == true
+            && error["message"].as_str().is_some_and(|text| text.contains("us-1 did not respond"))
+    });
     nodes[1].signal("CONT");
     wait_until("the region is added", || add().is_ok());
 }

@@ -10,7 +10,7 @@ use super::queue::Item;
 use crate::cluster_version::ClusterVersion;
 use crate::event::{EventKind, LossReason};
 use crate::id::{Address, NodeId, Region};
-use crate::sim::world::{HostIndex, HostOutput, Release, address_of};
+use crate::sim::world::{HostIndex, HostOutput, REPLICATION_CHANGE, Release, address_of};
 use crate::sim::{Fault, Invariant, Schedule};
 use crate::strong::Strong;
 use crate::time::Time;
@@ -126,7 +126,9 @@ impl World {
                 HostOutput::Reply { token, reply } => self.reply(host, token, reply),
                 HostOutput::Listed { token, result } => self.send_page(host, token, *result),
                 HostOutput::Rejected(error) => {
-                    let reason = self.cluster.hosts[host].control().map(|node| node.explain((*error).clone()));
+                    let reason = self.cluster.hosts[host]
+                        .control()
+                        .map(|node| node.explain(REPLICATION_CHANGE, (*error).clone()));
                     self.spare(host, reason.map_or_else(|| error.to_string(), |reason| reason.to_string()));
                 }
                 HostOutput::StrongReply { token, reply } => self.send_strong_reply(token, *reply),

@@ -13,5 +13,7 @@ pub(super) mod slow_reads;
 pub(super) use self::cluster::Cluster;
 pub(super) use self::disk::StepCost;
 pub(super) use self::evaluator::{Receipt, Script};
-pub(super) use self::host::{CONTROL, Host, HostOutput, Part, Release, address_of, name_of, true_wall};
+pub(super) use self::host::{
+    CONTROL, Host, HostOutput, Part, REPLICATION_CHANGE, Release, address_of, name_of, true_wall,
+};
 pub(super) use self::network::{DeliveryOutcome, HostIndex, Link};

@@ -7,7 +7,7 @@ use bytes::Bytes;
 use quorate_core::broadcast::{EventTimestamp, Notification, QueryId, QueryResult};
 use quorate_core::effects::Outputs;
 use quorate_core::id::{ClusterId, NodeId, Token};
-use quorate_core::layout::{ChangeError, LayoutId};
+use quorate_core::layout::{ChangeError, LayoutId, PlanError};
 use quorate_core::node::{BroadcastSendError, Input, JoinError, Node, Output};
 use quorate_core::storage::Seq;
 use quorate_core::time::Time;
@@ -41,6 +41,7 @@ pub(super) struct ControlMachine {
     announcements: Announcements,
     introductions: HashMap<Token, oneshot::Sender<Result<NodeId, JoinError>>>,
     layout_requests: HashMap<Token, oneshot::Sender<Result<LayoutId, ChangeError>>>,
+    layout_changes: HashMap<Token, oneshot::Sender<Result<LayoutId, PlanError>>>,
     fired: HashMap<Token, oneshot::Sender<Result<EventTimestamp, BroadcastSendError>>>,
     starting_queries: HashMap<Token, oneshot::Sender<Result<QueryResult, BroadcastSendError>>>,
     /// The callers waiting for the responses to a query.
@@ -72,7 +73,7 @@ impl ControlMachine {
         left: watch::Sender<bool>,
     ) -> Self {
         let trace = trace::Membership::new(node.id().clone());
-        let (introductions, layout_requests, fired, starting_queries, queries) = Default::default();
+        let (introductions, layout_requests, layout_changes, fired, starting_queries, queries) = Default::default();
         let (next_token, stopping) = (0, None);
         let mut machine = Self {
             store: node.storage().clone(),
@@ -83,6 +84,7 @@ impl ControlMachine {
             announcements,
             introductions,
             layout_requests,
+            layout_changes,
             fired,
             starting_queries,
             queries,
@@ -115,8 +117,15 @@ impl ControlMachine {
         self.step_with(now, |node| node.step(now, input))
     }
 
+    fn respond_to_layout_request(&mut self, token: Token, result: Result<LayoutId, ChangeError>) {
+        match self.layout_changes.remove(&token) {
+            None => respond(self.layout_requests.remove(&token), result),
+            caller => respond(caller, result.map_err(|error| self.node.explain(token, error))),
+        }
+    }
+
     fn step_with(&mut self, now: Time, step: impl FnOnce(&mut Node<Store>) -> Outputs<'_, Output>) -> Due {
-        let mut due = Due::default();
+        let (mut due, mut layout_results) = (Due::default(), Vec::new());
         for output in step(&mut self.node) {
             match output {
                 Output::Send { to, envelope } => self.outbox.add(to, &envelope),
@@ -133,7 +142,7 @@ impl ControlMachine {
                 }
                 Output::Shards(event) => self.announcements.add(&event),
                 Output::Introduced { token, result } => respond(self.introductions.remove(&token), result),
-                Output::LayoutChanged { token, result } => respond(self.layout_requests.remove(&token), result),
+                Output::LayoutChanged { token, result } => layout_results.push((token, result)),
                 Output::Fired { token, result } => respond(self.fired.remove(&token), result),
                 Output::Asked { token, result } => match (self.starting_queries.remove(&token), result) {
                     (Some(waiting), Ok(id)) => {
@@ -158,6 +167,9 @@ impl ControlMachine {
                     self.witness.note(event);
                 }
             }
+        }
+        for (token, result) in layout_results {
+            self.respond_to_layout_request(token, result);
         }
         self.discovery.look_up(self.node.membership());
         self.share_cluster();
@@ -225,7 +237,7 @@ impl Machine for ControlMachine {
             }
             ControlInput::ChangeLayout { base, changes, outcome } => {
                 let token = self.new_token();
-                self.layout_requests.insert(token, outcome);
+                self.layout_changes.insert(token, outcome);
                 self.step_with(now, |node| node.change_layout(now, token, Some(base), changes))
             }
             ControlInput::Leave { outcome } => {

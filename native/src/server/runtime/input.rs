@@ -6,7 +6,7 @@ use bytes::Bytes;
 use quorate_core::broadcast::{EventTimestamp, QueryId, QueryRequest, QueryResult};
 use quorate_core::cluster_version::ClusterVersion;
 use quorate_core::id::{Address, EventName, NodeId};
-use quorate_core::layout::{ChangeError, ChangeSet, LayoutId};
+use quorate_core::layout::{ChangeError, ChangeSet, LayoutId, PlanError};
 use quorate_core::listing::{ListError, ListPage, ListRequest, SortedRequest};
 use quorate_core::message::Envelope;
 use quorate_core::node::{BroadcastSendError, JoinError, LayoutRequest, Node, NodeEvent, ShardEvent};
@@ -45,7 +45,7 @@ pub(super) enum ControlInput {
     /// An operator's request for a layout change.
     LayoutRequest { request: LayoutRequest, outcome: oneshot::Sender<Result<LayoutId, ChangeError>> },
     /// Like [`Self::LayoutRequest`], for changes that were planned for version `base`.
-    ChangeLayout { base: u64, changes: ChangeSet, outcome: oneshot::Sender<Result<LayoutId, ChangeError>> },
+    ChangeLayout { base: u64, changes: ChangeSet, outcome: oneshot::Sender<Result<LayoutId, PlanError>> },
     /// A request to leave the cluster permanently. `outcome` is sent once the node starts to leave.
     Leave { outcome: oneshot::Sender<Result<LayoutId, ChangeError>> },
     /// A user event to broadcast. `outcome` receives its timestamp.

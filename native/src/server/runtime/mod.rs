@@ -46,7 +46,7 @@ use quorate_core::error::RequestError;
 use quorate_core::event::OperationKind;
 use quorate_core::hash::{Position, Slice};
 use quorate_core::id::{Address, EventName, NodeId};
-use quorate_core::layout::{ChangeError, ChangeSet, LayoutId};
+use quorate_core::layout::{ChangeError, ChangeSet, LayoutId, PlanError};
 use quorate_core::limits;
 use quorate_core::listing::{ListError, ListPage, ListRequest, SortedRequest};
 use quorate_core::node::{BroadcastSendError, JoinError, LayoutRequest, Node, StartError};
@@ -379,7 +379,7 @@ impl Runtime {
     }
 
     /// Like [`Self::request_layout_change`], for changes that were planned for version `base`.
-    pub(crate) async fn change_layout(&self, base: u64, changes: ChangeSet) -> Option<Result<LayoutId, ChangeError>> {
+    pub(crate) async fn change_layout(&self, base: u64, changes: ChangeSet) -> Option<Result<LayoutId, PlanError>> {
         call(&self.control, |outcome| ControlInput::ChangeLayout { base, changes, outcome }).await
     }
 

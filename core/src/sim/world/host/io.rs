@@ -65,7 +65,7 @@ pub(crate) enum HostOutput {
 }
 
 /// The token of a request to change the replication or the regions.
-const REPLICATION_CHANGE: Token = Token(1);
+pub(crate) const REPLICATION_CHANGE: Token = Token(1);
 
 /// An input for one state machine of a process.
 #[derive(Clone, Debug)]

@@ -38,7 +38,7 @@ use crate::view::ProcessState;
 pub(crate) use self::clock::true_wall;
 use self::clock::{WALL_INTERVAL, WallClock};
 use self::drive::Drive;
-pub(crate) use self::io::HostOutput;
+pub(crate) use self::io::{HostOutput, REPLICATION_CHANGE};
 use self::io::{ProcessInput, from_node_output, from_shard_output, from_strong_output};
 use super::disk::{SimStore, StepCost};
 use super::evaluator::Evaluator;

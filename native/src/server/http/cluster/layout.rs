@@ -183,10 +183,8 @@ pub(crate) async fn apply(State(app): State<Arc<App>>, request: Request) -> Resu
         ));
     };
     let changes = app.runtime.node(move |node| layout_change::changes(&body, node)).await??;
-    match app.runtime.change_layout(base, changes).await.ok_or_else(ApiError::interrupted)? {
-        Ok(id) => Ok(response::json(&version_of(id))),
-        Err(error) => Err(app.runtime.node(move |node| node.explain(error)).await?.into()),
-    }
+    let id = app.runtime.change_layout(base, changes).await.ok_or_else(ApiError::interrupted)??;
+    Ok(response::json(&version_of(id)))
 }
 
 /// Reverts all layout changes in progress.
