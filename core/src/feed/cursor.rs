@@ -11,6 +11,7 @@ use xxhash_rust::xxh64::xxh64;
 use super::error::FeedError;
 use crate::change_log::{LogPosition, pack, unpack};
 use crate::cluster_version::ClusterVersion;
+use crate::config::Replication;
 use crate::id::NodeId;
 use crate::layout::RegionId;
 use crate::listing::ListError;
@@ -43,8 +44,8 @@ pub struct Cursor {
     generation: u32,
     /// The region's retired stores when the cursor last reached the end of every log.
     retired: u32,
-    /// The least write quorum since then.
-    write_quorum: u8,
+    /// The least [`gap_limit`] since then.
+    gap_limit: u8,
     /// A store that is not listed is read from its start.
     pub(super) stores: SortedMap<NodeTag, Entry>,
 }
@@ -73,7 +74,7 @@ impl Cursor {
             layout: (rings.id.epoch, rings.id.version),
             generation: feed.generation,
             retired: feed.retired_in(rings.region()),
-            write_quorum: rings.replication().among(rings.ring().owners().len()).w.get(),
+            gap_limit: gap_limit(rings.replication().among(rings.ring().owners().len())),
             stores: SortedMap::new(),
         })
     }
@@ -106,8 +107,8 @@ impl Cursor {
             Some((tag(node), Entry { is_gap: entry.is_gap && !self.has_retired(routing, node), ..*entry }))
         };
         let stores = rings.ring().owners().iter().filter_map(|owner| entry(&owner.node)).collect();
-        let write_quorum = self.write_quorum.min(fresh.write_quorum);
-        let cursor = Self { retired: self.retired, write_quorum, stores, ..fresh };
+        let gap_limit = self.gap_limit.min(fresh.gap_limit);
+        let cursor = Self { retired: self.retired, gap_limit, stores, ..fresh };
         cursor.check_gaps(routing).map(|()| cursor)
     }
 
@@ -127,7 +128,7 @@ impl Cursor {
     pub(super) fn check_gaps(&self, routing: &RoutingSnapshot) -> Result<(), FeedError> {
         let trimmed = self.stores.values().filter(|entry| entry.is_gap).count() as u32;
         let retired = self.retired_since(routing);
-        if trimmed.saturating_add(retired) < self.write_quorum.into() {
+        if trimmed.saturating_add(retired) < self.gap_limit.into() {
             return Ok(());
         }
         Err(FeedError::Gaps { trimmed, retired })
@@ -146,7 +147,7 @@ impl Cursor {
     /// Forgets all gaps, because the end of every log has been reached.
     pub(super) fn clear_gaps(&mut self, routing: &RoutingSnapshot) {
         if let Ok(fresh) = Self::new(routing) {
-            (self.retired, self.write_quorum) = (fresh.retired, fresh.write_quorum);
+            (self.retired, self.gap_limit) = (fresh.retired, fresh.gap_limit);
             self.stores.values_mut().for_each(|entry| entry.is_gap = false);
         }
     }
@@ -155,10 +156,16 @@ impl Cursor {
     pub(super) fn has_gaps_of(&self, other: &Self) -> bool {
         let counts = |it: &Self| {
             let gaps = it.stores.values().filter(|entry| entry.is_gap).count();
-            (it.layout, it.retired, it.write_quorum, gaps)
+            (it.layout, it.retired, it.gap_limit, gaps)
         };
         counts(self) == counts(other)
     }
+}
+
+/// Returns the number of gaps that can hide a change. It is in W logs. But a consumer may have read the key from R owners
+/// that lacked it, and only their logs name it again. Unless the quorums overlap, they may be repaired far apart.
+fn gap_limit(replication: Replication) -> u8 {
+    if replication.quorums_overlap() { replication.w.min(replication.r).get() } else { 1 }
 }
 
 fn store_of(routing: &RoutingSnapshot, node: &NodeId) -> Fingerprint<2> {

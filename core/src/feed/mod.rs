@@ -8,7 +8,7 @@
 //!    the cursor pass a row.
 //!
 //! An acknowledged change is in at least W logs. A store that has trimmed or lost unread rows, or has left the layout,
-//! is a *gap*. With fewer than W gaps since the cursor last reached the end of every log, no change can be missing.
+//! is a *gap*. A cursor counts them since it last reached the end of every log, and fails once they may hide a change.
 
 mod cursor;
 mod error;
