@@ -49,6 +49,17 @@ impl PeerStores {
         self.by_node.get(&member.node).is_some_and(|known| known.is_confirmed(member.actor))
     }
 
+    /// Yields the owners whose store is newer than the one in the layout.
+    pub(super) fn replaced<'a>(
+        &'a self,
+        membership: &'a Membership,
+        layout: &'a Layout,
+    ) -> impl Iterator<Item = &'a Member> {
+        let is_newer =
+            |member: &&Member| layout.role(&member.node).is_some_and(|role| self.has_newer_store(member, role.store));
+        membership.records().filter(is_newer)
+    }
+
     /// Returns `changes`, preceded by the readmission of each live owner whose store is newer than the one in the
     /// layout. These owners cannot vote until then, and after a removal the other voters might be too few to readmit
     /// them.
@@ -58,12 +69,9 @@ impl PeerStores {
         layout: &Layout,
         changes: &[Change],
     ) -> Vec<Change> {
-        let has_changed = |member: &&Member| {
-            member.state == State::Alive
-                && layout.role(&member.node).is_some_and(|role| self.has_newer_store(member, role.store))
-        };
+        let live = self.replaced(membership, layout).filter(|member| member.state == State::Alive);
         let readmit = |member: &Member| Change::Readmit { node: member.node.clone(), store: member.actor };
-        membership.records().filter(has_changed).map(readmit).chain(changes.iter().cloned()).collect()
+        live.map(readmit).chain(changes.iter().cloned()).collect()
     }
 
     /// Handles the store identity that another member reports at startup or with a tick, and responds with a verdict.

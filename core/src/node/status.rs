@@ -155,6 +155,11 @@ impl<S: Storage> Node<S> {
         layout.forced_at(Some(self.id()), &changes, &self.context.start.config.cluster)
     }
 
+    /// Yields the owners, live or not, that are known to have replaced the store that the layout names.
+    pub fn replaced_stores(&self) -> impl Iterator<Item = &NodeId> {
+        self.peer_stores.replaced(&self.membership, self.layouts.newest()).map(|member| &member.node)
+    }
+
     /// Returns the seeds that belong to another cluster.
     pub fn foreign_seeds(&self) -> impl ExactSizeIterator<Item = &Address> {
         self.joining.polls.foreign()

@@ -327,10 +327,12 @@ fn the_risk_of_a_force_includes_wiped_owners_that_no_majority_can_readmit() {
         std::fs::remove_dir_all(&node.directory).expect("removed");
         node.start(&seeds);
     }
-    wait_until("keys count as lost", || {
-        let response = cluster.nodes[2].post("/api/v1/layout/force", &json!({ "lost": ["node-5"] }));
-        response.json()["error"]["risk"]["no_copy_left_percent"].as_f64() > Some(0.0)
-    });
+    let risk =
+        |node: &Node| node.post("/api/v1/layout/force", &json!({ "lost": ["node-5"] })).json()["error"]["risk"].take();
+    wait_until("keys count as lost", || risk(&cluster.nodes[2])["no_copy_left_percent"].as_f64() > Some(0.0));
+    cluster.nodes[0].kill();
+    wait_until("a wiped owner is down", || risk(&cluster.nodes[2])["also_down"] == json!(["node-1"]));
+    assert!(risk(&cluster.nodes[2])["no_copy_left_percent"].as_f64() > Some(0.0));
 }
 
 /// Runs a command against a node. Returns whether it succeeded, and all that it printed.

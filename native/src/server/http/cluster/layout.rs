@@ -212,9 +212,7 @@ pub(crate) async fn force(State(app): State<Arc<App>>, request: Request) -> Resu
     app.check_layout_force(lost.clone(), token.as_deref()).await?;
     let changes: Vec<Change> = lost.iter().cloned().map(removal).collect();
     let planned = changes.clone();
-    let risk = move |node: &Node<Store>| {
-        node.plan_force(&planned).map(|forced| Risk::of(node.rings(), &node.layout_snapshot(), &lost, &forced))
-    };
+    let risk = move |node: &Node<Store>| node.plan_force(&planned).map(|_| Risk::of(node, &lost));
     let risk = app.runtime.node(risk).await??;
     if !i_know_what_is_lost {
         return Err(ApiError::unacknowledged(&risk));

@@ -6,10 +6,12 @@ use std::fmt;
 use quorate_client::api::LayoutRisk;
 use quorate_core::hash::Slice;
 use quorate_core::id::{NodeId, Region};
-use quorate_core::layout::{Layout, LayoutSnapshot, Rings};
+use quorate_core::layout::Layout;
+use quorate_core::node::Node;
 use serde::Serialize;
 
 use crate::server::http::common::convert::{percent, strings};
+use crate::server::storage::Store;
 
 /// The data at risk if some owners are declared lost.
 #[derive(Debug, Serialize)]
@@ -22,13 +24,11 @@ pub(crate) struct Risk {
 }
 
 impl Risk {
-    /// `forced` is the layout that the force would lead to.
-    pub(crate) fn of(rings: &Rings, layout_snapshot: &LayoutSnapshot, lost: &[NodeId], forced: &Layout) -> Self {
-        // Without a majority, the new store of a wiped owner is readmitted only by the force.
-        let has_no_data = |owner: &NodeId| {
-            let stores = forced.role(owner).zip(rings.layout().role(owner));
-            lost.contains(owner) || stores.is_some_and(|(next, present)| next.store != present.store)
-        };
+    pub(crate) fn of(node: &Node<Store>, lost: &[NodeId]) -> Self {
+        let (rings, layout_snapshot) = (node.rings(), node.layout_snapshot());
+        // Without a majority, the layout still names the former store of a wiped owner.
+        let wiped: Vec<&NodeId> = node.replaced_stores().collect();
+        let has_no_data = |owner: &NodeId| lost.contains(owner) || wiped.contains(&owner);
         let (mut all, mut gone, mut doubtful) = (0_u128, 0_u128, 0_u128);
         for slice in Slice::all() {
             let reading = rings.reading(slice);
