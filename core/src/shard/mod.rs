@@ -201,15 +201,18 @@ impl<S: Storage> Shard<S> {
 
     fn serve_once_loaded(&mut self, from: &NodeId, slice: Slice, message: ShardMessage) {
         match &message {
-            ShardMessage::List(list @ ListMessage::Ask { .. }) => match FeedMessage::of(list) {
-                Some(page @ (_, FeedMessage::Page(_))) => self.polls.on_message(&mut self.context, from, slice, page),
-                _ => {
-                    let cause = self.context.effects.cause;
-                    self.pages.push(PageQuery { cause, from: from.clone(), slice, message });
+            ShardMessage::List(list @ ListMessage::Ask { .. }) => {
+                if let Some(page @ (_, FeedMessage::Page(_))) = FeedMessage::of(list) {
+                    return self.polls.on_message(&mut self.context, from, slice, page);
                 }
-            },
-            _ => _ = self.serve_or_wait(from, slice, message),
+            }
+            _ if self.pages.precedes(from, slice, &message) => {}
+            _ => {
+                self.serve_or_wait(from, slice, message);
+                return;
+            }
         }
+        self.pages.push(PageQuery { cause: self.context.effects.cause, from: from.clone(), slice, message });
     }
 
     /// Serves the oldest list or feed query whose rows are loaded.
@@ -235,8 +238,7 @@ impl<S: Storage> Shard<S> {
             message if let Some(key) = load_queue::key_of(message) => context.prefetch_for_replica(key, message),
             message => self.jobs.prefetch(context, from, slice, message),
         };
-        let is_behind = context.loading.precedes(from, slice, &message) || self.pages.precedes(from, slice, &message);
-        if is_behind || !context.is_loaded(reads) {
+        if context.loading.precedes(from, slice, &message) || !context.is_loaded(reads) {
             if matches!(&message, ShardMessage::List(message) if listing::scans_ring(message)) {
                 context.read_ahead(slice);
             }

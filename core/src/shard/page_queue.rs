@@ -26,7 +26,7 @@ impl PageQueue {
         self.0.is_empty()
     }
 
-    /// Returns true if a probe must wait for a query, which it would otherwise report as lost.
+    /// Returns true if a probe must queue behind a query, which it would otherwise report as lost.
     pub(super) fn precedes(&self, from: &NodeId, slice: Slice, message: &ShardMessage) -> bool {
         is_probe(message) && self.0.iter().any(|query| query.slice == slice && query.from == *from)
     }
