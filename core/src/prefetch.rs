@@ -2,6 +2,8 @@
 //! the store has to load any of them, the work waits, and the state machine continues with other work.
 //!
 //! No result depends on a dry run. A read that none has announced is still correct, but may block.
+//!
+//! The range of a scan must not grow with the clock: each retry would then need more than was loaded.
 
 use core::time::Duration;
 

@@ -45,13 +45,17 @@ impl<S: Storage> Context<S> {
 
     /// Logs the next keys of a slice that are due. Returns true if it must be called again. An error changes nothing.
     pub(in crate::shard) fn log_due_changes(&mut self, slice: Slice) -> Result<bool, StorageError> {
-        let (from, to) = (row_key(slice, WallTime::default(), &[]), row_key(slice, self.due_until(), &[]));
-        let scan = || self.storage.scan(Space::Meta, &from, Some(&to), PAGE);
+        let [from, due, end] =
+            [WallTime::default(), self.due_until(), WallTime(u64::MAX)].map(|at| row_key(slice, at, &[]));
+        let scan = || self.storage.scan(Space::Meta, &from, Some(&end), PAGE);
         if !self.is_loaded(scan) {
             return Ok(true);
         }
         let Page { rows, more, .. } = scan()?;
         for (row, _) in rows {
+            if *row >= *due {
+                return Ok(false);
+            }
             let key = row.get(from.len()..).and_then(|key| Key::new(core::str::from_utf8(key).ok()?).ok());
             let mut batch = Batch::default();
             batch.index(row, None);

@@ -11,7 +11,7 @@ mod hints;
 mod key_index;
 mod listing;
 mod lost;
-mod page_queue;
+mod prefetch;
 mod proposals;
 mod quorum;
 mod tombstone_gc;
@@ -23,7 +23,7 @@ use alloc::format;
 use alloc::string::{String, ToString};
 use alloc::sync::Arc;
 use alloc::vec::Vec;
-use core::cell::Cell;
+use core::cell::{Cell, RefCell};
 use core::time::Duration;
 
 use bytes::Bytes;
@@ -62,6 +62,10 @@ struct Disk {
     has_corrupt_index: bool,
     /// True if no dry run finds its rows loaded.
     is_cold: bool,
+    /// The ranges that dry runs have scanned, and so loaded.
+    loaded: RefCell<Vec<prefetch::ScanRange>>,
+    /// During a dry run, whether all its scans were loaded.
+    dry_run: Cell<Option<bool>>,
 }
 
 impl Storage for Disk {
@@ -71,6 +75,7 @@ impl Storage for Disk {
     }
 
     fn scan(&self, space: Space, from: &[u8], to: Option<&[u8]>, limit: PageLimit) -> Result<Page, StorageError> {
+        self.note_scan(space, from, to);
         if self.has_corrupt_index && from.starts_with(KEY_INDEX_ROWS) {
             return Err(StorageError::Corrupt(String::from("a block")));
         }

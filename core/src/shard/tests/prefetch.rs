@@ -1,16 +1,57 @@
-//! Tests of a backlog of list and feed queries, which builds up while the disk is slow.
+//! Tests of a shard whose rows must be loaded before it reads them.
 
 use super::*;
 use crate::change_log::LogQuery;
 use crate::id::RequestId;
+use crate::layout::ChangeSet;
 use crate::limits;
-use crate::message::{FeedMessage, ListFilter, ListMessage, ListPart};
+use crate::message::{FLOW_CONTROL, FeedMessage, ListFilter, ListMessage, ListPart};
 use crate::prefetch::Prefetch;
 
-impl Prefetch for Disk {
-    fn is_loaded(&self, _: &mut dyn FnMut()) -> bool {
-        !self.is_cold
+pub(super) type ScanRange = (Space, Vec<u8>, Option<Vec<u8>>);
+
+impl Disk {
+    /// Like a real disk, this one loads no more than the range of a scan.
+    pub(super) fn note_scan(&self, space: Space, from: &[u8], to: Option<&[u8]>) {
+        let covers = |(of, first, end): &ScanRange| {
+            *of == space && **first <= *from && end.as_deref().is_none_or(|end| to.is_some_and(|to| to <= end))
+        };
+        if self.dry_run.get().is_some() && !self.loaded.borrow().iter().rev().any(covers) {
+            self.loaded.borrow_mut().push((space, from.to_vec(), to.map(<[u8]>::to_vec)));
+            self.dry_run.set(Some(false));
+        }
     }
+}
+
+impl Prefetch for Disk {
+    fn is_loaded(&self, reads: &mut dyn FnMut()) -> bool {
+        if self.is_cold {
+            return false;
+        }
+        self.dry_run.set(Some(true));
+        reads();
+        self.dry_run.take() == Some(true)
+    }
+}
+
+/// A scan whose range grows with the clock would never be loaded, and its job would poll forever.
+#[test]
+fn every_background_job_gets_its_rows_loaded() {
+    let timers_and_messages = |has_prefetch: bool| {
+        let (mut cluster, key) = start(&["a", "b", "c"]);
+        let feed = ChangeSet { feed_retention: Some(Duration::from_secs(5)), ..ChangeSet::default() };
+        let layout = cluster.rings.layout().with_all(&feed, &cluster.config.cluster).expect("it is valid");
+        (cluster.rings, cluster.config) = (Rings::settled(layout, &cluster.config.cluster), Config::default());
+        for name in ["a", "b", "c"] {
+            cluster.restart(name);
+            cluster.shards.get_mut(&node(name)).filter(|_| has_prefetch).into_iter().for_each(Shard::enable_prefetch);
+        }
+        cluster.send_request("a", with_ttl(1, put(&key, "1"))).expect("it is written");
+        cluster.run(20_000);
+        cluster.counter
+    };
+    let [without, with] = [false, true].map(timers_and_messages);
+    assert!(with < 3 * without, "{with} instead of {without}");
 }
 
 fn list_query(cluster: &Cluster, key: &Key, request: RequestId) -> ShardMessage {
@@ -40,6 +81,7 @@ fn a_backlog_is_served_in_order_without_delay_and_one_query_per_step() {
         assert_eq!(cluster.sent, []);
 
         cluster.disk("a").is_cold = false;
+        cluster.disk("a").loaded.get_mut().extend(Space::ALL.map(|space| (space, Vec::new(), None)));
         cluster.now = cluster.now + Duration::from_millis(10);
         cluster.step("a", Input::Timer);
         assert_eq!(cluster.sent.len(), 1);
@@ -50,4 +92,22 @@ fn a_backlog_is_served_in_order_without_delay_and_one_query_per_step() {
         });
         assert_eq!(responses.collect::<Vec<_>>(), requests);
     }
+}
+
+#[test]
+fn a_probe_does_not_overtake_a_query_that_waits_for_its_rows() {
+    let (mut cluster, key) = start(&["a", "b", "c"]);
+    cluster.shards.get_mut(&node("a")).expect("it runs").enable_prefetch();
+    cluster.disk("a").is_cold = true;
+    let request = cluster.shards.get_mut(&node("b")).expect("it runs").context.next_request_id();
+    let probe = ShardMessage::Leftovers { request, layout: FLOW_CONTROL, entries: Vec::new() };
+    for message in [list_query(&cluster, &key, request), probe] {
+        cluster.step("a", Input::Message { from: node("b"), envelope: envelope(&key, message) });
+    }
+    cluster.run(10);
+    assert_eq!(cluster.sent, []);
+
+    cluster.disk("a").is_cold = false;
+    cluster.run(10);
+    assert!(matches!(cluster.sent[..], [(.., ShardMessage::List(_)), (.., ShardMessage::LeftoversAnswer { .. })]));
 }
