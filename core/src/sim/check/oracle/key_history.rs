@@ -136,6 +136,11 @@ impl History {
         core::iter::once(dot).chain(self.minted.iter().filter(move |(_, other)| same(other)).map(|(other, _)| *other))
     }
 
+    /// Returns the dots under which the stores may keep a write. They keep the greatest, with that attempt's expiry time.
+    pub(super) fn surviving_dots(&self, dot: Dot) -> impl Iterator<Item = Dot> {
+        self.dots_of(dot).filter(move |other| *other >= dot)
+    }
+
     /// Returns the roots and their transitive causal past.
     pub(super) fn reaches(&self, roots: impl Iterator<Item = Dot>) -> BTreeSet<Dot> {
         let mut reached: BTreeSet<Dot> = BTreeSet::new();
@@ -192,15 +197,15 @@ impl History {
         undone.max_by_key(|(_, is_recognisable)| *is_recognisable)
     }
 
-    /// Returns true if a write may be garbage-collected once every owner has seen it: it is a delete, or was superseded
-    /// under any of its dots.
+    /// Returns true if a write may be garbage-collected once every owner has seen it: it is a delete, has expired, or was
+    /// superseded under any of its dots.
     pub(super) fn may_be_forgotten(&self, dot: Dot) -> bool {
         if self.is_settled(dot) {
             return true;
         }
         let was_replaced = |dot: Dot| self.minted.keys().any(|newer| self.is_past(dot, *newer));
         self.is_deletion(dot)
-            || self.has_expired(dot)
+            || self.surviving_dots(dot).any(|kept| self.has_expired(kept))
             || self.dots_of(dot).any(was_replaced)
             || self.is_deleted_duplicate(dot)
     }

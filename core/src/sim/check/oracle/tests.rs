@@ -138,6 +138,26 @@ fn a_retried_write_is_kept_under_any_of_its_dots() {
 }
 
 #[test]
+fn a_retried_write_expires_with_the_attempt_that_the_stores_keep() {
+    let (early, now, late) = (WallTime(1), WallTime(2), WallTime(3));
+    // The dot and the idempotency key of the first attempt. The second has dot 2 and key 7, and is acknowledged.
+    for (first, request, is_expired) in [(3, Some(7), true), (1, Some(7), false), (3, Some(8), false), (3, None, false)]
+    {
+        let Fixture { mut oracle, key } =
+            Fixture::new().named(first, &[], request).named(2, &[], Some(7)).acknowledged(2);
+        for (counter, at) in [(first, early), (2, late)] {
+            let version = Version { stamp: Timestamp::default(), value: Content::Until(value(2), at), request: None };
+            oracle.know_version(&key, dot(counter), &version);
+        }
+        let must_be_listed = oracle.stands(&key, (1, None), false, |_, at| at <= now);
+        oracle.collect(&key, now);
+        let read = ReadResult { key: &key, set: &SiblingSet::new(), strict: true, region: None, before: 1 };
+        let must_be_read = oracle.check_read(Time::ZERO, read, |_| true).is_some();
+        assert_eq!((must_be_listed, must_be_read), (!is_expired, !is_expired), "{first}, {request:?}");
+    }
+}
+
+#[test]
 fn a_superseded_write_is_not_resurrected() {
     let replaced = Fixture::new().write(1, &[]).write(2, &[1]).acknowledged(2);
     let beside = [Invariant::SiblingsFollowHistory; 2];
