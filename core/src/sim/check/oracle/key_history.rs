@@ -170,6 +170,11 @@ impl History {
             && others().any(|other| self.minted[other].deletes == Some(true) || self.is_deletion(*other))
     }
 
+    /// Returns true if a write is a deleted duplicate, or was superseded by one.
+    pub(super) fn is_deleted_with_duplicate(&self, dot: Dot) -> bool {
+        self.reaches(self.minted.keys().copied().filter(|other| self.is_deleted_duplicate(*other))).contains(&dot)
+    }
+
     /// Returns the acknowledged writes that are neither live, nor superseded by a live version or a collected delete.
     pub(super) fn lost(&self, live: &[Dot], deletes: impl Fn(Dot) -> bool) -> Vec<&Acknowledged> {
         let forgotten =

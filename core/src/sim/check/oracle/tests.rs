@@ -158,6 +158,20 @@ fn a_retried_write_expires_with_the_attempt_that_the_stores_keep() {
 }
 
 #[test]
+fn a_deleted_duplicate_removes_only_what_it_replaced() {
+    // Write 1 is deleted. Write 4 arrives on a side that has seen only write 3.
+    for (request, replaces, is_kept) in [(7, &[3][..], false), (7, &[], true), (8, &[3], true)] {
+        let deleted = Fixture::new().named(1, &[], Some(7)).write(2, &[1]).deleted(2);
+        let Fixture { mut oracle, key } = deleted.write(3, &[]).acknowledged(3).named(4, replaces, Some(request));
+        oracle.know(&key, dot(4), false);
+        let must_be_listed = oracle.stands(&key, (2, None), false, |_, _| false);
+        oracle.collect(&key, WallTime::default());
+        let is_lost = Fixture { oracle, key }.end(&[]) == [Invariant::AcknowledgedIsKept];
+        assert_eq!((must_be_listed, is_lost), (is_kept, is_kept), "{request}, {replaces:?}");
+    }
+}
+
+#[test]
 fn a_superseded_write_is_not_resurrected() {
     let replaced = Fixture::new().write(1, &[]).write(2, &[1]).acknowledged(2);
     let beside = [Invariant::SiblingsFollowHistory; 2];
