@@ -24,8 +24,9 @@ pub(super) fn check_watch(context: ResponseContext<'_>, excuses: &mut Excuses) -
     let (range, since) = watched(&request.query)?;
     let unchanged_since = conditions.disturbed_at.max(conditions.reconfigured_at);
     let is_idle = matches!(reply, Ok(response) if matches!(&response.found, ResponsePayload::Changes(changes) | ResponsePayload::Events { changes, .. } if changes.is_empty()));
-    // A single poll may start far behind, and any replica can report progress through its own history.
-    let catches_up = request.id.is_some() && reply.as_ref().is_ok_and(|response| Some(response.revision) > since);
+    // A watch may start far behind, and any replica can report progress through its own history, which is finite. The
+    // HTTP server rejects such a watch sooner, because it begins with a linearizable read.
+    let catches_up = reply.as_ref().is_ok_and(|response| Some(response.revision) > since);
     // A client stays with a node that reports no changes.
     let open_since = if is_idle && !catches_up { unchanged_since } else { unchanged_since.max(request.sent.at) };
     if replied_at > open_since + ENDS_WITHIN && conditions.is_in_minority(cluster, log, host) {
