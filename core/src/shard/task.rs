@@ -25,8 +25,9 @@ pub(super) enum Task {
     List { slice: Slice, message: ListMessage },
     /// A slice's GC watermark was raised: sweep its tombstones, and fold the keys that were waiting for it.
     WatermarkRaised(Slice),
-    /// Sweep a slice again, because it may have tombstones below its GC watermark.
-    Sweep(Slice),
+    /// Sweep a slice again, because it may have tombstones below its GC watermark. The time is a horizon that another
+    /// member sweeps by, or the epoch.
+    Sweep(Slice, WallTime),
     /// Request this GC watermark, which would allow folding a long context.
     WantWatermark { slice: Slice, watermark: GcWatermark },
     /// The local wall clock has jumped: compare it with the other members again.

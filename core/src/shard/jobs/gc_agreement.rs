@@ -125,6 +125,8 @@ struct Round {
     horizon: WallTime,
     /// The earliest wall-clock time reported so far, and the member that reported it.
     earliest: Option<(WallTime, NodeId)>,
+    /// The latest wall-clock time reported so far.
+    latest: WallTime,
     /// The wall-clock time at which the round began, and its number of attempts.
     since: WallTime,
     attempts: u32,
@@ -196,9 +198,9 @@ impl Agreements {
         }
         if context.watermark(slice).descends(&upto) && context.horizon_below(slice, &upto) >= horizon {
             // The sender missed the announcement. After a crash of this node all did, and the local sweep was lost too.
-            context.queue_task(Task::Sweep(slice));
+            context.queue_task(Task::Sweep(slice, WallTime::default()));
             if self.repeated.insert(slice) {
-                announce(context, slice, context.pending_marks(slice), from);
+                announce(context, slice, context.pending_marks(slice), from, context.wall_now());
             }
             return context.agreed(slice).into_iter().for_each(|agreed| context.post(from, slice, agreed));
         }
@@ -216,6 +218,7 @@ impl Agreements {
             sealed: SortedSet::new(),
             horizon,
             earliest: None,
+            latest: WallTime::default(),
             since: context.wall_now(),
             attempts: 0,
             compared: SortedMap::new(),
@@ -289,6 +292,7 @@ impl Agreements {
         if !store.hints {
             round.sealed.insert(from.clone());
         }
+        round.latest = round.latest.max(wall);
         if round.earliest.as_ref().is_none_or(|(earliest, _)| wall < *earliest) {
             round.earliest = Some((wall, from.clone()));
         }
@@ -304,7 +308,7 @@ impl Agreements {
             // Another leader finished first, and the store that has requested this round may have missed that too.
             self.rounds.remove(&slice);
             context.waiting.unblock(slice);
-            announce(context, slice, context.pending_marks(slice), from);
+            announce(context, slice, context.pending_marks(slice), from, context.wall_now());
         } else {
             self.compare_if_sealed(context, slice);
         }
@@ -374,17 +378,19 @@ impl Agreements {
         });
         if let Some(seq) = watermark.max(horizon) {
             self.repeated.remove(&slice);
-            announce(context, slice, Some(seq), &routing.me);
+            // The fastest clock may have passed an older horizon. Its member sweeps by that, so all others must too.
+            let now = round.latest.max(context.wall_now());
+            context.queue_task(Task::Sweep(slice, context.horizon_passed_at(slice, now)));
+            announce(context, slice, Some(seq), &routing.me, now);
         }
     }
 }
 
 /// Sends a slice's watermark and horizons to the other members, except one, once the batch `after` is durable.
-fn announce<S: Storage>(context: &mut Context<S>, slice: Slice, after: Option<Seq>, except: &NodeId) {
+fn announce<S: Storage>(context: &mut Context<S>, slice: Slice, after: Option<Seq>, except: &NodeId, now: WallTime) {
     let Some(routing) = context.routing.clone() else { return };
     let mut agreed = context.agreed(slice);
     // Do not announce a future horizon from clocks that were ahead: it would trigger a rescan of every key with a TTL.
-    let now = context.wall_now();
     agreed.retain(|message| !matches!(message, TombstoneGcMessage::RaisedTo { horizon, .. } if *horizon > now));
     for node in routing.rings.layout().owners().filter(|node| **node != routing.me && *node != except) {
         for message in &agreed {

@@ -254,7 +254,8 @@ impl Job for Tombstones {
 
     fn on_task<S: Storage>(&mut self, context: &mut Context<S>, task: &Task) {
         match task {
-            Task::WatermarkRaised(slice) | Task::Sweep(slice) => self.begin_sweep(context, *slice, WallTime::default()),
+            Task::WatermarkRaised(slice) => self.begin_sweep(context, *slice, WallTime::default()),
+            Task::Sweep(slice, announced) => self.begin_sweep(context, *slice, *announced),
             Task::Entered => *self = Self::new(context),
             _ => {}
         }

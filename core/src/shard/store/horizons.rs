@@ -48,7 +48,11 @@ impl<S: Storage> Context<S> {
 
     /// Returns the slice's latest horizon that the local clock, or the median of the members' clocks, has passed.
     pub(in crate::shard) fn passed_horizon(&self, slice: Slice) -> WallTime {
-        let now = self.wall_now().max(self.clocks.corrected(self.effects.now));
+        self.horizon_passed_at(slice, self.wall_now().max(self.clocks.corrected(self.effects.now)))
+    }
+
+    /// Returns the slice's latest horizon that is not after `now`.
+    pub(in crate::shard) fn horizon_passed_at(&self, slice: Slice, now: WallTime) -> WallTime {
         let times = self.horizons.get(slice).into_iter().flat_map(Horizons::pairs).map(|(_, time)| *time);
         times.filter(|time| *time <= now).max().unwrap_or_default()
     }
@@ -84,7 +88,7 @@ impl<S: Storage> Context<S> {
         batch.put(Space::Meta, row_key(slice), wire::encode(&horizons));
         let seq = self.apply(batch).ok()?;
         self.horizons.insert(slice, horizons);
-        self.queue_task(Task::Sweep(slice));
+        self.queue_task(Task::Sweep(slice, WallTime::default()));
         Some(seq)
     }
 
