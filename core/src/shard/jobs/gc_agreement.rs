@@ -306,9 +306,10 @@ impl Agreements {
         }
         if done {
             // Another leader finished first, and the store that has requested this round may have missed that too.
+            let now = round.latest.max(context.wall_now());
             self.rounds.remove(&slice);
             context.waiting.unblock(slice);
-            announce(context, slice, context.pending_marks(slice), from, context.wall_now());
+            announce(context, slice, context.pending_marks(slice), from, now);
         } else {
             self.compare_if_sealed(context, slice);
         }
@@ -355,7 +356,7 @@ impl Agreements {
                 // delay.
                 round.stage = Stage::Sealing;
                 round.sealed.clear();
-                round.earliest = None;
+                (round.earliest, round.latest) = (None, WallTime::default());
                 round.compared.clear();
                 round.agreed.clear();
             }
@@ -390,7 +391,7 @@ impl Agreements {
 fn announce<S: Storage>(context: &mut Context<S>, slice: Slice, after: Option<Seq>, except: &NodeId, now: WallTime) {
     let Some(routing) = context.routing.clone() else { return };
     let mut agreed = context.agreed(slice);
-    // Do not announce a future horizon from clocks that were ahead: it would trigger a rescan of every key with a TTL.
+    // Do not announce a horizon after `now`, from clocks that were ahead: members would rescan every key with a TTL.
     agreed.retain(|message| !matches!(message, TombstoneGcMessage::RaisedTo { horizon, .. } if *horizon > now));
     for node in routing.rings.layout().owners().filter(|node| **node != routing.me && *node != except) {
         for message in &agreed {
