@@ -170,9 +170,14 @@ impl History {
             && others().any(|other| self.minted[other].deletes == Some(true) || self.is_deletion(*other))
     }
 
-    /// Returns true if a write is a deleted duplicate, or was superseded by one.
+    /// Returns true if a write is a deleted duplicate, or was superseded by one that left a tombstone in place.
     pub(super) fn is_deleted_with_duplicate(&self, dot: Dot) -> bool {
-        self.reaches(self.minted.keys().copied().filter(|other| self.is_deleted_duplicate(*other))).contains(&dot)
+        let deletes = |other: Dot| self.minted[&other].deletes == Some(true) || self.is_deletion(other);
+        let leaves_tombstone =
+            |late: Dot| self.minted.keys().any(|other| deletes(*other) && !self.is_past(*other, late));
+        let dropped =
+            self.minted.keys().copied().filter(|late| self.is_deleted_duplicate(*late) && leaves_tombstone(*late));
+        self.is_deleted_duplicate(dot) || self.reaches(dropped).contains(&dot)
     }
 
     /// Returns the acknowledged writes that are neither live, nor superseded by a live version or a collected delete.

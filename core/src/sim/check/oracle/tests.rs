@@ -169,6 +169,10 @@ fn a_deleted_duplicate_removes_only_what_it_replaced() {
         let is_lost = Fixture { oracle, key }.end(&[]) == [Invariant::AcknowledgedIsKept];
         assert_eq!((must_be_listed, is_lost), (is_kept, is_kept), "{request}, {replaces:?}");
     }
+    let overwritten = Fixture::new().write(1, &[]).deleted(1).named(2, &[1], Some(7)).write(3, &[1, 2]).acknowledged(3);
+    let Fixture { mut oracle, key } = overwritten.named(4, &[1, 3], Some(7));
+    oracle.know(&key, dot(4), false);
+    assert!(oracle.stands(&key, (2, None), false, |_, _| false), "without a tombstone beside it, the duplicate stays");
 }
 
 #[test]
