@@ -142,8 +142,19 @@ impl Checker {
             EventKind::Minted { key, dot, request, .. } => self.check_mint(cluster, host, key, *dot, request.is_some()),
             EventKind::MemberChanged { change } => self.outages.note(&event.node, change, cluster.now),
             EventKind::LeftoverDropped { key } => self.growth.note_handoff(&event.node, key),
+            EventKind::FloorRaised { slice } => self.note_missed_seals(cluster, host, *slice),
             EventKind::TombstoneCollected { key } => self.check_collection(cluster, host, key),
             _ => {}
+        }
+    }
+
+    /// Records the writers that took no part in a new watermark. If one rejoins, it mistakes the closed gaps between
+    /// its dots for writes that it has lost.
+    fn note_missed_seals(&mut self, cluster: &Cluster, host: HostIndex, slice: u8) {
+        let Some(control) = cluster.hosts[host].control() else { return };
+        let writers = self.writers.values().map(|writer| &cluster.hosts[*writer].node);
+        for node in writers.filter(|node| !control.rings().layout().is_owner(node)) {
+            self.growth.note_missed_seal(node, slice);
         }
     }
 

@@ -39,6 +39,8 @@ pub(super) struct Growth {
     unstored: BTreeSet<(ActorId, Key)>,
     /// The slices of which a node has handed keys to new owners, and with them its own dots.
     handed_off: BTreeSet<(NodeId, Slice)>,
+    /// The slices whose watermark was raised while a node that had written was out of the layout, by slice number.
+    missed_seals: BTreeSet<(NodeId, u8)>,
 }
 
 impl Growth {
@@ -48,6 +50,10 @@ impl Growth {
 
     pub(super) fn note_handoff(&mut self, node: &NodeId, key: &Key) {
         self.handed_off.insert((node.clone(), Position::of(key).slice()));
+    }
+
+    pub(super) fn note_missed_seal(&mut self, node: &NodeId, slice: u8) {
+        self.missed_seals.insert((node.clone(), slice));
     }
 
     pub(super) fn note_collected(&mut self, key: &Key) {
@@ -68,12 +74,14 @@ impl Growth {
         dot: Dot,
         set: &SiblingSet,
     ) -> Option<Violation> {
-        let Self { keys, unstored, handed_off } = self;
+        let Self { keys, unstored, handed_off, missed_seals } = self;
+        let slice = Position::of(key).slice();
         let causes = keys.entry(key.clone()).or_default();
         causes.writers.insert((dot.actor, host.boot, causes.collections));
         let own = || causes.writers.iter().filter(|(actor, ..)| *actor == dot.actor);
         let has_lost_write = host.forgot_writes
-            || handed_off.contains(&(host.node.clone(), Position::of(key).slice()))
+            || handed_off.contains(&(host.node.clone(), slice))
+            || missed_seals.contains(&(host.node.clone(), slice.number()))
             || unstored.len() >= UNSTORED_KEYS_MAX
             || unstored.contains(&(dot.actor, key.clone()))
             || oracle.undecided(key, dot.actor).next().is_some();
@@ -89,7 +97,6 @@ impl Growth {
         }
         let ranges = ranges.filter(|_| !excuses.excuse(key, &exemptions));
         // A store that is still pulling builds on the read alone, which may lack its last increment.
-        let slice = Position::of(key).slice();
         let is_synced = |version| shard::was_synced_under(host.store_of(slice), dot.actor, slice, version);
         let is_pulling = host.control().is_some_and(|node| !is_synced(node.rings().id.version));
         causes.extra_runs += usize::from(has_lost_write || is_pulling);
