@@ -121,9 +121,10 @@ impl Cluster {
         self.network.views(|index| self.host_name(index).clone())
     }
 
-    /// Returns the current store identity of a running node.
+    /// Returns the current store identity of a running node. One that has left has not announced its next store.
     pub(crate) fn store_id(&self, node: &NodeId) -> Option<ActorId> {
-        self.hosts[self.index(node)?].control().map(Node::actor)
+        let host = &self.hosts[self.index(node)?];
+        host.control().filter(|_| !host.left).map(Node::actor)
     }
 
     /// Updates the times since which the cluster has been free of each kind of fault.
