@@ -141,7 +141,7 @@ impl Losses {
     }
 
     /// Records that a store has dropped one key, or all keys, because all current owners have the data. They take over
-    /// its responsibility.
+    /// its responsibility, except for a sloppy write that it has lost: its pull may have preceded the hinted handoff.
     pub(super) fn hand_over(
         &mut self,
         store: HostIndex,
@@ -150,7 +150,8 @@ impl Losses {
     ) {
         let promises = self.promises.iter_mut().filter(|(of, _)| key.is_none_or(|key| key == *of));
         for (key, promises) in promises {
-            for promise in promises.iter_mut().filter(|promise| promise.stores.contains(&store)) {
+            let held = promises.iter_mut().filter(|promise| promise.stores.contains(&store));
+            for promise in held.filter(|promise| promise.is_strict || !promise.lost.contains(&store)) {
                 promise.stores.remove(&store);
                 promise.lost.remove(&store);
                 promise.stores.extend(owners(key));
@@ -310,6 +311,18 @@ mod tests {
         assert!(!losses.lose(B, &Scope::Some, NOT_EVERYWHERE));
         assert!(losses.lose(B, &Scope::Some, |_, _| Some([A, B, C].into())));
         assert!(!losses.lose(C, &Scope::Some, NOT_EVERYWHERE), "it has been lost once since");
+    }
+
+    #[test]
+    fn a_store_does_not_hand_over_a_sloppy_write_that_it_has_lost() {
+        for (is_strict, was_lost, may_lose) in [(true, true, true), (false, false, true), (false, true, false)] {
+            let mut losses = Losses::new(Replication::default());
+            losses.begin(Token(1), cart());
+            losses.promise(Token(1), (dot(1), is_strict), [A, B].into(), |_| false);
+            assert!(!was_lost || losses.lose(A, &Scope::Some, NOT_EVERYWHERE));
+            losses.hand_over(A, Some(&cart()), |_| [B, C].into());
+            assert_eq!(losses.lose(B, &Scope::Some, NOT_EVERYWHERE), may_lose, "strict {is_strict}, lost {was_lost}");
+        }
     }
 
     #[test]
