@@ -152,9 +152,10 @@ impl Checker {
     /// its dots for writes that it has lost.
     fn note_missed_seals(&mut self, cluster: &Cluster, host: HostIndex, slice: u8) {
         let Some(control) = cluster.hosts[host].control() else { return };
-        let writers = self.writers.values().map(|writer| &cluster.hosts[*writer].node);
-        for node in writers.filter(|node| !control.rings().layout().is_owner(node)) {
-            self.growth.note_missed_seal(node, slice);
+        for (actor, writer) in &self.writers {
+            if !control.rings().layout().is_owner(&cluster.hosts[*writer].node) {
+                self.growth.note_missed_seal(*actor, slice);
+            }
         }
     }
 

@@ -39,8 +39,8 @@ pub(super) struct Growth {
     unstored: BTreeSet<(ActorId, Key)>,
     /// The slices of which a node has handed keys to new owners, and with them its own dots.
     handed_off: BTreeSet<(NodeId, Slice)>,
-    /// The slices whose watermark was raised while a node that had written was out of the layout, by slice number.
-    missed_seals: BTreeSet<(NodeId, u8)>,
+    /// The slices whose watermark was raised while a store that had written was out of the layout, by slice number.
+    missed_seals: BTreeSet<(ActorId, u8)>,
 }
 
 impl Growth {
@@ -52,8 +52,8 @@ impl Growth {
         self.handed_off.insert((node.clone(), Position::of(key).slice()));
     }
 
-    pub(super) fn note_missed_seal(&mut self, node: &NodeId, slice: u8) {
-        self.missed_seals.insert((node.clone(), slice));
+    pub(super) fn note_missed_seal(&mut self, actor: ActorId, slice: u8) {
+        self.missed_seals.insert((actor, slice));
     }
 
     pub(super) fn note_collected(&mut self, key: &Key) {
@@ -81,7 +81,6 @@ impl Growth {
         let own = || causes.writers.iter().filter(|(actor, ..)| *actor == dot.actor);
         let has_lost_write = host.forgot_writes
             || handed_off.contains(&(host.node.clone(), slice))
-            || missed_seals.contains(&(host.node.clone(), slice.number()))
             || unstored.len() >= UNSTORED_KEYS_MAX
             || unstored.contains(&(dot.actor, key.clone()))
             || oracle.undecided(key, dot.actor).next().is_some();
@@ -90,7 +89,9 @@ impl Growth {
             (Exemption::Collected, oracle.is_collected(key)),
             (Exemption::LostWrite, has_lost_write),
         ];
-        let ranges_max = own().count() + causes.gaps.iter().filter(|gap| gap.actor == dot.actor).count();
+        let missed_seal = |actor| usize::from(missed_seals.contains(&(actor, slice.number())));
+        let gaps = causes.gaps.iter().filter(|gap| gap.actor == dot.actor).count();
+        let ranges_max = own().count() + gaps + missed_seal(dot.actor);
         let ranges = oracle.check_ranges(now, key, dot, set, ranges_max);
         if ranges.is_some() && oracle.undecided(key, dot.actor).any(|proposed| set.is_covered(proposed)) {
             causes.gaps.insert(dot);
@@ -103,7 +104,8 @@ impl Growth {
         let counter = set.counter();
         causes.generations.extend(counter.generations().map(|(_, created, _)| created));
         let (runs, expected) = (counter.runs(), causes.writers.len() * causes.generations.len().max(1));
-        let is_explained = runs <= expected + causes.extra_runs;
+        let after_missed_seals: usize = causes.writers.iter().map(|(actor, ..)| missed_seal(*actor)).sum();
+        let is_explained = runs <= expected + causes.extra_runs + after_missed_seals;
         let has_too_many = runs > expected && !excuses.excuse(key, &[(Exemption::LostWrite, is_explained)]);
         let runs = has_too_many.then(|| {
             let detail = format!("its counter has {runs} runs, but restarts and generations explain only {expected}");
