@@ -90,7 +90,7 @@ impl<'a> History<'a> {
     }
 
     /// Returns true if `other` may have removed or hidden an item of `write`.
-    fn may_remove(&self, other: &Write, write: &Write, item: &Item) -> bool {
+    fn may_remove(&self, other: &'a Write, write: &Write, item: &Item) -> bool {
         let (is_ambiguous, is_lww) = (self.are_dots_ambiguous(write, other), self.reading.last_writer_wins);
         if write.has_seen(other) && !is_ambiguous {
             return false;
@@ -106,7 +106,10 @@ impl<'a> History<'a> {
             other.acknowledgement.as_ref().zip(write.acknowledgement.as_ref()).is_none_or(|(theirs, own)| {
                 let is_seen_by_attempt = self.allows(Exemption::Retry)
                     && other.attempts.iter().any(|(_, replaced)| replaced.covers(own.dot));
-                theirs.at >= own.written_after && (is_ambiguous || theirs.seen.covers(own.dot) || is_seen_by_attempt)
+                // A context may omit a superseded dot, and a wiped coordinator does not add it.
+                let is_seen = theirs.seen.covers(own.dot)
+                    || self.others(other).any(|between| between.has_seen(write) && between.is_among(&theirs.seen));
+                theirs.at >= own.written_after && (is_ambiguous || is_seen || is_seen_by_attempt)
             });
         other.removes(item) && is_covered && may_have_seen
     }
