@@ -23,7 +23,13 @@ fn every_short_history_reads_as_in_the_model() {
 fn long_histories_read_as_in_the_model() {
     let delete_replaces_an_unreceived_reset = 8_005_200_000_143;
     let owners_connect_just_after_a_clock_poll = 5_300_005_417;
-    for seed in (0..200).chain([delete_replaces_an_unreceived_reset, owners_connect_just_after_a_clock_poll]) {
+    let context_shows_a_run_that_was_reset = 7_100_013_838;
+    let failed = [
+        delete_replaces_an_unreceived_reset,
+        owners_connect_just_after_a_clock_poll,
+        context_shows_a_run_that_was_reset,
+    ];
+    for seed in (0..200).chain(failed) {
         assert_eq!(model::check_random(seed, Config::default()), Ok(()), "seed {seed}");
     }
 }

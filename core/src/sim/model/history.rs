@@ -43,6 +43,8 @@ pub(super) struct History {
     strategy: Strategy,
     owners: Owners,
     replicas: [Rc<Replica>; 3],
+    /// Identifies each node between two crashes.
+    incarnations: [usize; 3],
     steps: Vec<Step>,
     /// The coordinator's replica after each write that had an effect.
     writes: Vec<Rc<(SiblingSet, Replica)>>,
@@ -59,7 +61,7 @@ impl History {
         };
         let owners = Owners::new(key, resolution, config, has_regions);
         let (steps, writes, reads, expiries) = Default::default();
-        Self { strategy, owners, replicas: Default::default(), steps, writes, reads, expiries }
+        Self { strategy, owners, replicas: Default::default(), incarnations: [0, 1, 2], steps, writes, reads, expiries }
     }
 
     pub(super) const fn now(&self) -> u64 {
@@ -97,7 +99,10 @@ impl History {
                 self.owners.connect(true);
                 self.owners.connect(false);
             }
-            Step::Crash(node) => self.owners.crash_and_restart(node),
+            Step::Crash(node) => {
+                self.owners.crash_and_restart(node);
+                self.incarnations[usize::from(node)] += NODES.len();
+            }
             Step::Deliver(node, write) => {
                 self.owners.deliver(node, self.writes[write].0.clone());
                 Rc::make_mut(&mut self.replicas[usize::from(node)]).merge(&self.writes[write].1);
@@ -118,7 +123,7 @@ impl History {
 
     fn write(&mut self, node: u8, operation: Operation, connects: bool) -> Result<(), String> {
         let mut replica = self.replica(node).clone();
-        let (request, is_valid) = self.predict(operation, &mut replica);
+        let (request, is_valid) = self.predict(node, operation, &mut replica);
         let has_effect = replica != *self.replica(node);
         if connects && has_effect {
             self.owners.connect(true);
@@ -156,7 +161,7 @@ impl History {
     }
 
     /// Applies an operation to the model. Returns its request, and whether that must succeed.
-    fn predict(&mut self, operation: Operation, replica: &mut Replica) -> (Request, bool) {
+    fn predict(&mut self, node: u8, operation: Operation, replica: &mut Replica) -> (Request, bool) {
         // A sum shows which numbers it includes.
         let (now, key, number) = (self.now(), self.owners.key.clone(), 1_i64 << self.writes.len());
         let (ttl, read) = match operation {
@@ -171,7 +176,8 @@ impl History {
         if let Operation::Change(edit, _) = operation {
             let change =
                 Change { expiry: ttl.map_or(Expiry::Keep, |_| Expiry::Never), ..real_edit(edit, number).into() };
-            let is_valid = replica.change(now, self.strategy, edit, number, expiry);
+            let is_valid =
+                replica.change(now, self.incarnations[usize::from(node)], self.strategy, edit, number, expiry);
             return (Request { ttl_ms, ..Request::change_of(key, change) }, is_valid);
         }
         let read = read.map(|read| &*self.reads[read]);

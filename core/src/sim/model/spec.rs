@@ -28,6 +28,9 @@ pub(super) enum Strategy {
 /// A type and a creation time.
 type Generation = (Type, u64);
 
+/// A series of increments: the incarnation of their coordinator, and the time of the first one.
+type Run = (usize, u64);
+
 /// Something that an operation has written, at the time in its first field.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Item {
@@ -38,9 +41,16 @@ enum Item {
     Ttl(u64, Ttl),
 }
 
+impl Item {
+    const fn run(&self) -> Option<Run> {
+        if let Self::Data(_, data) = self { data.run } else { None }
+    }
+}
+
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 struct Data {
     generation: Generation,
+    run: Option<Run>,
     name: char,
     number: i64,
     expiry: u64,
@@ -187,13 +197,14 @@ impl Replica {
         shown
     }
 
-    /// Returns the context of a read. It includes what is removed already, unless part of the key is hidden.
+    /// Returns the context of a read. It includes what is removed already. If part of the key is hidden, that is only
+    /// the earlier increments of the runs that it shows.
     pub(super) fn context(&self, now: u64) -> Context {
         let expired = self.expired(now);
         let is_plain = |item: &Item| {
             matches!(item, Item::Tombstone(..) | Item::Data(_, Data { generation: (Type::Plain, _), .. }))
         };
-        let is_increment = |item: &Item| matches!(item, Item::Data(_, Data { generation: (Type::Counter, _), .. }));
+        let is_increment = |item: &Item| item.run().is_some();
         let has_history =
             expired.is_empty() || self.items.iter().all(is_plain) && !self.removed.iter().any(is_increment);
         let shown = self.items.iter().filter(|item| match item {
@@ -201,7 +212,16 @@ impl Replica {
             Item::Tombstone(..) => true,
             Item::Ttl(..) => has_history,
         });
-        Context(shown.chain(self.removed.iter().filter(|_| has_history)).cloned().collect())
+        let runs: Vec<Run> = shown.clone().filter_map(Item::run).collect();
+        let removed =
+            self.removed.iter().filter(|item| has_history || item.run().is_some_and(|run| runs.contains(&run)));
+        Context(shown.chain(removed).cloned().collect())
+    }
+
+    /// Returns the newest run of an incarnation that has no increments left in another generation.
+    fn open_run(&self, incarnation: usize, generation: Generation) -> Option<Run> {
+        let is_open = |run: &Run| self.data().all(|(_, data)| data.run != Some(*run) || data.generation == generation);
+        self.items.union(&self.removed).filter_map(Item::run).filter(|run| run.0 == incarnation && is_open(run)).max()
     }
 
     /// Removes the TTLs that `may_go`, except those that applied to what is left and is not `renewed`.
@@ -239,7 +259,7 @@ impl Replica {
             });
         self.items.insert(match value {
             Some((number, expiry)) => {
-                Item::Data(now, Data { generation: (Type::Plain, now), name: ' ', number, expiry })
+                Item::Data(now, Data { generation: (Type::Plain, now), run: None, name: ' ', number, expiry })
             }
             None => Item::Tombstone(now, deleted.max().unwrap_or(0)),
         });
@@ -255,6 +275,7 @@ impl Replica {
     pub(super) fn change(
         &mut self,
         now: u64,
+        incarnation: usize,
         strategy: Strategy,
         edit: Edit,
         number: i64,
@@ -283,7 +304,9 @@ impl Replica {
                 let longest = shown.iter().filter(|one| one.0 == kind).max_by_key(|one| (self.expiry(**one), one.1));
                 let generation = longest.copied().unwrap_or((kind, now));
                 self.remove_data(|data| kind != Type::Counter && data.name == name && shown.contains(&data.generation));
-                self.items.insert(Item::Data(now, Data { generation, name, number, expiry: NEVER }));
+                let run = (kind == Type::Counter)
+                    .then(|| self.open_run(incarnation, generation).unwrap_or((incarnation, now)));
+                self.items.insert(Item::Data(now, Data { generation, run, name, number, expiry: NEVER }));
             }
             _ => return false,
         }
