@@ -47,7 +47,7 @@ pub struct SimArguments {
     /// First seed [default: random, and printed]
     #[arg(long, value_name = "SEED")]
     seed: Option<u64>,
-    /// Number of consecutive seeds to run. With 10,000 or more, every kind of fault and every coverage mark must occur
+    /// Number of consecutive seeds to run. With 10,000 or more, every fault and coverage mark of the mode must occur
     /// at least 100 times
     #[arg(long, value_name = "N", default_value_t = 100, value_parser = clap::value_parser!(u64).range(1..))]
     seeds: u64,

@@ -45,12 +45,35 @@ pub(super) fn unseen(mode: Mode, seeds: u64, tally: &Tally) -> Vec<String> {
         (times < SEEN_MIN).then(|| format!("{name} occurred {times} times in {seeds} seeds: the minimum is {SEEN_MIN}"))
     };
     let times = |count: Option<&u64>| count.copied().unwrap_or(0);
-    let faults = Fault::ALL.iter().filter_map(|kind| rarely(name(kind), times(tally.faults.get(kind))));
-    // The other marks are about eventual keys, which few runs of strong keys have.
-    let marks =
-        if mode == Mode::Strong { &[CoverageMark::LayoutDecided, CoverageMark::Left][..] } else { &CoverageMark::ALL };
-    let marks = marks.iter().filter_map(|kind| rarely(name(kind), times(tally.marks.get(kind))));
+    let faults = Fault::ALL.iter().filter(|kind| requires_fault(mode, **kind));
+    let faults = faults.filter_map(|kind| rarely(name(kind), times(tally.faults.get(kind))));
+    let marks = CoverageMark::ALL.iter().filter(|kind| requires_mark(mode, **kind));
+    let marks = marks.filter_map(|kind| rarely(name(kind), times(tally.marks.get(kind))));
     faults.chain(marks).collect()
+}
+
+/// Returns true if a thorough sweep of this mode must inject the fault.
+const fn requires_fault(mode: Mode, fault: Fault) -> bool {
+    use Fault::{BitRot, DiskFull, DiskRolledBack, ReadError, SlowDisk, SlowLink, SlowProcess};
+    match mode {
+        Mode::Safety | Mode::Strong | Mode::Crdt => true,
+        Mode::Liveness => !matches!(fault, BitRot),
+        // Of these it draws only rollbacks, and the fault budget rejects nearly all of them.
+        Mode::Reconfiguration => {
+            !matches!(fault, SlowLink | SlowProcess | BitRot | ReadError | DiskFull | SlowDisk | DiskRolledBack)
+        }
+    }
+}
+
+/// Returns true if a thorough sweep of this mode must reach the mark.
+const fn requires_mark(mode: Mode, mark: CoverageMark) -> bool {
+    match mode {
+        Mode::Safety | Mode::Crdt => true,
+        // The other marks are about eventual keys, which few runs of strong keys have.
+        Mode::Strong => matches!(mark, CoverageMark::LayoutDecided | CoverageMark::Left),
+        // These two follow corruption.
+        Mode::Liveness | Mode::Reconfiguration => !matches!(mark, CoverageMark::Healed | CoverageMark::TreeRebuilt),
+    }
 }
 
 /// Returns the total number of faults.
@@ -150,5 +173,15 @@ mod tests {
         assert_eq!(unseen(Mode::Strong, THOROUGH_SEEDS, &tally(99)).len(), Fault::ALL.len() + 2);
         let unseen = unseen(Mode::Safety, THOROUGH_SEEDS, &Tally::default());
         assert_eq!(unseen[0], "loss occurred 0 times in 10000 seeds: the minimum is 100");
+    }
+
+    #[test]
+    fn only_the_modes_that_corrupt_data_must_repair_it() {
+        let mut tally = tally(100);
+        tally.faults.remove(&Fault::BitRot);
+        tally.marks.retain(|mark, _| ![CoverageMark::Healed, CoverageMark::TreeRebuilt].contains(mark));
+        for (mode, missing) in [(Mode::Safety, 3), (Mode::Crdt, 3), (Mode::Liveness, 0), (Mode::Reconfiguration, 0)] {
+            assert_eq!(unseen(mode, THOROUGH_SEEDS, &tally).len(), missing, "{mode:?}");
+        }
     }
 }
