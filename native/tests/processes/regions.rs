@@ -4,6 +4,7 @@ use std::path::Path;
 
 use serde_json::{Value, json};
 use tempfile::TempDir;
+use tokio::runtime::Runtime;
 
 use crate::cli::demo::Demo;
 use crate::cluster::under_load::{Clients, wait_settled};
@@ -167,15 +168,50 @@ fn a_region_with_a_silent_member_is_rejected_without_effect() {
     wait_until("the region is added", || add().is_ok());
 }
 
-#[test]
-fn both_regions_serve_during_a_partition_and_merge_afterwards() {
-    let (root, runtime) = (tempfile::tempdir().expect("a directory"), tokio::runtime::Runtime::new().expect("threads"));
-    let mut nodes = create(root.path(), &["eu", "us"], 2);
+/// Routes the traffic between the nodes through proxies, before they start.
+fn connect(nodes: &mut [Node], runtime: &Runtime) -> Network {
     let addresses: Vec<_> = nodes.iter().map(|node| node.address().parse().expect("an address")).collect();
     let network = runtime.block_on(Network::start(&addresses)).expect("proxies");
     for (index, node) in nodes.iter_mut().enumerate() {
         node.add_flags(&["--advertise", &network.address(index).to_string()]);
     }
+    network
+}
+
+#[test]
+fn a_region_that_lacks_its_data_is_not_ready_without_the_home_region() {
+    let (root, runtime) = (tempfile::tempdir().expect("a directory"), Runtime::new().expect("threads"));
+    let mut nodes = create(root.path(), &["eu", "us"], 2);
+    let network = connect(&mut nodes, &runtime);
+    let seeds = [network.address(0).to_string()];
+    nodes.iter_mut().for_each(|node| node.start(&seeds));
+    wait_members(&nodes[0], 4);
+    settle(&nodes[..2]);
+    assert_eq!(nodes[0].write("key", &json!(1)).status, 200);
+    // The new region needs both owners to finish its copy.
+    for us in [2, 3] {
+        network.link_fault(1, us, LinkFault::Cut);
+        network.link_fault(us, 1, LinkFault::Cut);
+    }
+    wait_until("the region is added", || nodes[0].cli(&["layout", "apply", "--add-region", "us", "--yes"]).is_ok());
+    let (eu, us) = nodes.split_at_mut(2);
+    wait_until("it has the layout", || us[0].get("/api/v1/ring").json()["nodes"][0]["node_id"] == "us-1");
+
+    eu.iter_mut().for_each(Node::kill);
+    wait_until("it has no quorum", || us[0].get("/api/v1/status").json()["replication"]["quorum_available"] == false);
+    assert_eq!(us[0].get("/ready").status, 503);
+
+    network.heal();
+    eu.iter_mut().for_each(|node| node.start(&seeds));
+    settle(&nodes);
+    assert_eq!(nodes[2].read("key").json()["value"], 1);
+}
+
+#[test]
+fn both_regions_serve_during_a_partition_and_merge_afterwards() {
+    let (root, runtime) = (tempfile::tempdir().expect("a directory"), Runtime::new().expect("threads"));
+    let mut nodes = create(root.path(), &["eu", "us"], 2);
+    let network = connect(&mut nodes, &runtime);
     start(&mut nodes, 2, &network.address(0).to_string());
     let (eu, us) = (&nodes[0], &nodes[2]);
     assert_eq!(eu.write("deleted?regions=all", &json!(1)).status, 200);

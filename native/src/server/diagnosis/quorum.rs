@@ -24,5 +24,10 @@ pub(crate) fn missing(node: &Node<Store>) -> Option<String> {
         (live < needed).then(|| format!("only {live} of the owners are reachable, a quorum needs {needed}"))
     };
     let layouts = Slice::all().map(|slice| rings.writing(slice)).max_by_key(|layouts| layouts.len())?;
-    layouts.iter().find_map(|active| of_layout(active))
+    layouts.iter().find_map(|active| of_layout(active)).or_else(|| {
+        // Fallback nodes lack the data, so a read needs at least one owner.
+        let has_owner = |slice| rings.reading(slice).ring.owners().iter().any(|owner| is_live(&&owner.node));
+        (!Slice::all().all(has_owner))
+            .then(|| "the rebalancing is unfinished, and none of the former owners is reachable".to_owned())
+    })
 }
