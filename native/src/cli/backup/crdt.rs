@@ -38,7 +38,7 @@ pub(super) async fn replace(cluster: &Client, key: &Key, values: &[Expiring], ma
     match collections.next().and_then(|(value, _)| value.crdt_type()) {
         None => Ok(()),
         Some(older) => Err(Error::invalid(format!(
-            "a set and a map cannot be written as siblings: its {} is only in the backup, and the rest was restored",
+            "a set and a map cannot be written as siblings: its {} was left out, and the rest was written",
             older.name()
         ))),
     }

@@ -173,7 +173,7 @@ fn drop_excess(values: &mut Vec<Expiring>) -> Result<(), Error> {
     match count - values.len() {
         0 => Ok(()),
         dropped => Err(Error::invalid(format!(
-            "it exceeds the sibling limits: its {dropped} oldest values are only in the backup, and the rest was restored"
+            "it exceeds the sibling limits: its {dropped} oldest values were left out, and the rest was written"
         ))),
     }
 }
