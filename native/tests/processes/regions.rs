@@ -9,7 +9,8 @@ use tokio::runtime::Runtime;
 use crate::cli::demo::Demo;
 use crate::cluster::under_load::{Clients, wait_settled};
 use crate::docs::manual;
-use crate::eventual::crdt::partition::network::{LinkFault, Network};
+use crate::eventual::crdt::partition::connect;
+use crate::eventual::crdt::partition::network::LinkFault;
 use crate::releases::data;
 use crate::support::{Cluster, Node, TIMEOUT, wait_until};
 
@@ -166,16 +167,6 @@ fn a_region_with_a_silent_member_is_rejected_without_effect() {
     });
     nodes[1].signal("CONT");
     wait_until("the region is added", || add().is_ok());
-}
-
-/// Routes the traffic between the nodes through proxies, before they start.
-fn connect(nodes: &mut [Node], runtime: &Runtime) -> Network {
-    let addresses: Vec<_> = nodes.iter().map(|node| node.address().parse().expect("an address")).collect();
-    let network = runtime.block_on(Network::start(&addresses)).expect("proxies");
-    for (index, node) in nodes.iter_mut().enumerate() {
-        node.add_flags(&["--advertise", &network.address(index).to_string()]);
-    }
-    network
 }
 
 #[test]

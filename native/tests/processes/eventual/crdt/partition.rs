@@ -104,16 +104,24 @@ fn inject_faults(nodes: &mut [Node], network: &Network, seeds: &[String], histor
     history.wait_for_progress();
 }
 
+/// Routes the traffic between the nodes through proxies, before they start.
+pub(crate) fn connect(nodes: &mut [Node], runtime: &tokio::runtime::Runtime) -> Network {
+    let addresses: Vec<SocketAddr> = nodes.iter().map(|node| node.address().parse().expect("an address")).collect();
+    let network = runtime.block_on(Network::start(&addresses)).expect("proxies");
+    for (index, node) in nodes.iter_mut().enumerate() {
+        node.add_flags(&["--advertise", &network.address(index).to_string()]);
+    }
+    network
+}
+
 #[test]
 fn no_acknowledged_change_is_lost_or_counted_twice() {
     let (root, runtime) =
         (tempfile::tempdir().expect("a directory"), tokio::runtime::Runtime::new().expect("a runtime"));
     let mut nodes: Vec<Node> = (0..5).map(|index| Node::new(root.path(), &format!("node-{index}"), &[])).collect();
-    let addresses: Vec<SocketAddr> = nodes.iter().map(|node| node.address().parse().expect("an address")).collect();
-    let network = runtime.block_on(Network::start(&addresses)).expect("proxies");
+    let network = connect(&mut nodes, &runtime);
     let seeds: Vec<String> = (0..5).map(|index| network.address(index).to_string()).collect();
     for (index, node) in nodes.iter_mut().enumerate() {
-        node.add_flags(&["--advertise", &seeds[index]]);
         node.start(&seeds[..index.min(1)]);
     }
     nodes.iter().for_each(Node::wait_ready);
