@@ -7,7 +7,7 @@ use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 
 use super::owners::{NODES, Owners};
-use super::spec::{Context, Edit, NEVER, Replica, Strategy, Type};
+use super::spec::{Context, Edit, Incarnation, NEVER, Replica, Strategy, Type};
 use crate::causality::{CrdtType, SiblingSet, Version};
 use crate::change::{self, Change, Expiry};
 use crate::config::{self, Config};
@@ -43,8 +43,7 @@ pub(super) struct History {
     strategy: Strategy,
     owners: Owners,
     replicas: [Rc<Replica>; 3],
-    /// Identifies each node between two crashes.
-    incarnations: [usize; 3],
+    incarnations: [Incarnation; 3],
     steps: Vec<Step>,
     /// The coordinator's replica after each write that had an effect.
     writes: Vec<Rc<(SiblingSet, Replica)>>,
@@ -60,8 +59,8 @@ impl History {
             Strategy::Redis => ("redis/0/k", config::Strategy::Siblings),
         };
         let owners = Owners::new(key, resolution, config, has_regions);
-        let (steps, writes, reads, expiries) = Default::default();
-        Self { strategy, owners, replicas: Default::default(), incarnations: [0, 1, 2], steps, writes, reads, expiries }
+        let (replicas, steps, writes, reads, expiries) = Default::default();
+        Self { strategy, owners, replicas, incarnations: NODES.map(|node| (node, 0)), steps, writes, reads, expiries }
     }
 
     pub(super) const fn now(&self) -> u64 {
@@ -101,7 +100,7 @@ impl History {
             }
             Step::Crash(node) => {
                 self.owners.crash_and_restart(node);
-                self.incarnations[usize::from(node)] += NODES.len();
+                self.incarnations[usize::from(node)].1 += 1;
             }
             Step::Deliver(node, write) => {
                 self.owners.deliver(node, self.writes[write].0.clone());
@@ -143,7 +142,7 @@ impl History {
             // Removing expired data must change no read.
             self.compare_from_now("the replica", &self.owners.replica(node), &replica)?;
             if !matches!(operation, Operation::Delete { .. }) {
-                replica.remove_expired(self.now(), self.now() - 1_000);
+                replica.remove_expired(self.now(), self.incarnations[usize::from(node)], self.now() - 1_000);
             }
             self.replicas = NODES.map(|_| Rc::new(replica.clone()));
         }
@@ -173,15 +172,15 @@ impl History {
         let expiry = ttl.map(|ttl| ttl.saturating_add(now + 100 * self.writes.len() as u64));
         self.expiries.extend(expiry);
         let ttl_ms = expiry.filter(|at| *at != NEVER).map(|at| at - now);
+        let incarnation = self.incarnations[usize::from(node)];
         if let Operation::Change(edit, _) = operation {
             let change =
                 Change { expiry: ttl.map_or(Expiry::Keep, |_| Expiry::Never), ..real_edit(edit, number).into() };
-            let is_valid =
-                replica.change(now, self.incarnations[usize::from(node)], self.strategy, edit, number, expiry);
+            let is_valid = replica.change(now, incarnation, self.strategy, edit, number, expiry);
             return (Request { ttl_ms, ..Request::change_of(key, change) }, is_valid);
         }
         let read = read.map(|read| &*self.reads[read]);
-        replica.write(now, self.strategy, expiry.map(|at| (number, at)), read.map(|read| &read.1));
+        replica.write(now, incarnation, self.strategy, expiry.map(|at| (number, at)), read.map(|read| &read.1));
         let value = expiry.map(|_| Value::json(number.to_string()));
         (Request { ttl_ms, ..Request::write(key, value, read.map(|read| read.0.clone())) }, true)
     }

@@ -28,8 +28,11 @@ pub(super) enum Strategy {
 /// A type and a creation time.
 type Generation = (Type, u64);
 
-/// A series of increments: the incarnation of their coordinator, and the time of the first one.
-type Run = (usize, u64);
+/// A node, and the number of its crashes so far.
+pub(super) type Incarnation = (u8, usize);
+
+/// A series of increments: their coordinator, and the time of the first one.
+type Run = (Incarnation, u64);
 
 /// Something that an operation has written, at the time in its first field.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -62,6 +65,8 @@ struct Ttl {
     expiry: u64,
     /// False for the TTL of a plain value.
     is_change: bool,
+    /// Orders a TTL and its copies, which are otherwise equally new. `None` for the TTL of a plain value.
+    writer: Option<Incarnation>,
     since: u64,
     live: Vec<Generation>,
     expired: Vec<Generation>,
@@ -134,7 +139,8 @@ impl Replica {
                     let (expiry, mut changes) = self.ttls(data.generation);
                     let (time, expired) =
                         changes.pop().map_or((*since, Vec::new()), |(ttl, _)| (ttl.time, ttl.expired));
-                    ttls.push((Ttl { time, expiry, is_change: false, since: *since, live: Vec::new(), expired }, item));
+                    let (writer, since, live) = (None, *since, Vec::new());
+                    ttls.push((Ttl { time, expiry, is_change: false, writer, since, live, expired }, item));
                 }
                 _ => {}
             }
@@ -219,21 +225,29 @@ impl Replica {
     }
 
     /// Returns the newest run of an incarnation that has no increments left in another generation.
-    fn open_run(&self, incarnation: usize, generation: Generation) -> Option<Run> {
+    fn open_run(&self, incarnation: Incarnation, generation: Generation) -> Option<Run> {
         let is_open = |run: &Run| self.data().all(|(_, data)| data.run != Some(*run) || data.generation == generation);
         self.items.union(&self.removed).filter_map(Item::run).filter(|run| run.0 == incarnation && is_open(run)).max()
     }
 
     /// Removes the TTLs that `may_go`, except those that applied to what is left and is not `renewed`.
-    fn remove_ttls(&mut self, before: &Self, now: u64, renewed: &[Generation], may_go: impl Fn(&Item) -> bool) {
+    fn remove_ttls(
+        &mut self,
+        before: &Self,
+        now: u64,
+        writer: Incarnation,
+        renewed: &[Generation],
+        may_go: impl Fn(&Item) -> bool,
+    ) {
         let mut needed = Vec::new();
         for &generation in before.generations().intersection(&self.generations()).filter(|one| !renewed.contains(one)) {
             let (expiry, mut ttls) = before.ttls(generation);
             ttls.reverse();
             ttls.truncate(if expiry > now { usize::MAX } else { 1 });
             if ttls.iter().any(|(_, item)| !self.items.contains(item)) {
-                let (live, expired) = (Vec::from([generation]), Vec::new());
-                self.items.insert(Item::Ttl(now, Ttl { is_change: true, since: NEVER, live, expired, ..ttls[0].0 }));
+                let (writer, live, expired) = (Some(writer), Vec::from([generation]), Vec::new());
+                let copy = Ttl { is_change: true, writer, since: NEVER, live, expired, ..ttls[0].0 };
+                self.items.insert(Item::Ttl(now, copy));
             }
             needed.extend(ttls.into_iter().map(|(_, item)| item));
         }
@@ -243,13 +257,20 @@ impl Replica {
     }
 
     /// Puts a number with an expiry time, or deletes.
-    pub(super) fn write(&mut self, now: u64, strategy: Strategy, value: Option<(i64, u64)>, context: Option<&Context>) {
+    pub(super) fn write(
+        &mut self,
+        now: u64,
+        incarnation: Incarnation,
+        strategy: Strategy,
+        value: Option<(i64, u64)>,
+        context: Option<&Context>,
+    ) {
         let before = self.clone();
         let covers =
             |item: &Item| strategy == Strategy::LastWriterWins || context.is_none_or(|read| read.0.contains(item));
         self.removed.extend(context.into_iter().flat_map(|read| read.0.difference(&before.items)).cloned());
         self.remove(|item| covers(item) && !matches!(item, Item::Ttl(..)));
-        self.remove_ttls(&before, now, &[], |item| value.is_some() || covers(item));
+        self.remove_ttls(&before, now, incarnation, &[], |item| value.is_some() || covers(item));
         let has_counter = self.generations().iter().any(|one| one.0 == Type::Counter);
         let deleted =
             before.items.iter().filter(|item| strategy == Strategy::Redis && covers(item)).map(|item| match item {
@@ -275,7 +296,7 @@ impl Replica {
     pub(super) fn change(
         &mut self,
         now: u64,
-        incarnation: usize,
+        incarnation: Incarnation,
         strategy: Strategy,
         edit: Edit,
         number: i64,
@@ -318,18 +339,18 @@ impl Replica {
         self.remove_data(|data| strategy != Strategy::Siblings && is_hidden(&data.generation));
         let live: Vec<_> =
             self.generations().into_iter().filter(|one| expiry.is_some() && !expired.contains(one)).collect();
-        self.remove_ttls(&before, now, &live, |_| true);
-        let ttl = expiry.zip(live.iter().map(|(_, created)| *created).min());
-        self.items.extend(
-            ttl.map(|(expiry, since)| Item::Ttl(now, Ttl { time: now, expiry, is_change: true, since, live, expired })),
-        );
+        self.remove_ttls(&before, now, incarnation, &live, |_| true);
+        let (ttl, writer) = (expiry.zip(live.iter().map(|(_, created)| *created).min()), Some(incarnation));
+        self.items.extend(ttl.map(|(expiry, since)| {
+            Item::Ttl(now, Ttl { time: now, expiry, is_change: true, writer, since, live, expired })
+        }));
         true
     }
 
     /// Removes what all owners have confirmed to be expired by `confirmed`, after a write at `now`.
-    pub(super) fn remove_expired(&mut self, now: u64, confirmed: u64) {
+    pub(super) fn remove_expired(&mut self, now: u64, incarnation: Incarnation, confirmed: u64) {
         let (before, expired) = (self.clone(), self.expired(confirmed));
         self.remove_data(|data| expired.contains(&data.generation));
-        self.remove_ttls(&before, now, &[], |_| !expired.is_empty());
+        self.remove_ttls(&before, now, incarnation, &[], |_| !expired.is_empty());
     }
 }
