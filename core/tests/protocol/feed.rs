@@ -236,6 +236,29 @@ fn a_change_of_the_ttl_is_an_entry_and_expiry_is_not() {
     assert_eq!(consumer(&world).entries, entries);
 }
 
+/// The swarm does not check this: it skips the values that have expired by any clock.
+#[test]
+fn one_clock_that_is_far_ahead_hides_no_value_from_a_consumer() {
+    let put_all_for_an_hour = |world: &mut World, value: &str| {
+        for name in names() {
+            let operation = ClientOperation::Put { key: key(&name), value: value.into(), informed: false };
+            let options = RequestOptions { ttl_s: Some(3_600), ..RequestOptions::default() };
+            world.apply(&Action::Client { client: "alice".into(), node: node("A"), operation, options });
+        }
+        run(world, 5 * SECOND);
+    };
+    for (nodes, delay_ms) in [3, 5].into_iter().flat_map(|nodes| [0, 300, 1_000, 30_000].map(|delay| (nodes, delay))) {
+        let mut world = followed(nodes, DAY_S, EAGER_MS);
+        put_all_for_an_hour(&mut world, "listed");
+        world.apply(&Action::Clock { node: node("B"), jump_ms: i64::from(DAY_S) * 1_000, drift_ppm: 0 });
+        run(&mut world, Duration::from_millis(delay_ms));
+        follow(&mut world, "", EAGER_MS);
+        assert_eq!(catch_up(&mut world), all("listed"), "{nodes} nodes, {delay_ms} ms after the jump");
+        put_all_for_an_hour(&mut world, "followed");
+        assert_eq!(catch_up(&mut world), all("followed"), "{nodes} nodes, {delay_ms} ms after the jump");
+    }
+}
+
 #[test]
 fn the_expiry_of_one_generation_of_a_counter_is_an_entry() {
     let mut world = followed(3, DAY_S, EAGER_MS);
