@@ -13,7 +13,7 @@ use crate::layout::{Change, ChangeSet, ExclusionReason, History, Layout, RegionC
 use crate::limits;
 use crate::membership::{Membership, State};
 use crate::planted::planted;
-use crate::sorted::SortedMap;
+use crate::sorted::{SortedMap, SortedSet};
 use crate::storage::Storage;
 use crate::time::Time;
 
@@ -51,7 +51,7 @@ impl Reconciler {
         history: &History,
     ) {
         let now = context.now();
-        if history.layout().has_several_regions() && !self.can_evict_dead(context, membership, history) {
+        if has_several_regions(history) && !can_evict(context, history, &self.dead_owners(membership)) {
             self.unreachable_at = now;
         }
         let dead = other_owners(membership, history, |state| matches!(state, State::Dead | State::Left));
@@ -82,7 +82,8 @@ impl Reconciler {
         if layout.roles_in(layout.home()).all(|(node, role)| has_left(node, role)) {
             set.regions.extend(layout.region_of(context.me()).map(RegionChange::MoveHome));
         }
-        if let Some(evict_after) = config.evict_after.filter(|_| self.can_evict_dead(context, membership, history)) {
+        let is_safe = || can_evict(context, history, &self.unreachable_owners(membership, history));
+        if let Some(evict_after) = config.evict_after.filter(|_| is_safe()) {
             let now = context.now();
             let waits = |node: &NodeId| layout.role(node).is_some_and(|role| !has_left(node, role));
             let dead = self
@@ -100,19 +101,18 @@ impl Reconciler {
         set
     }
 
-    /// Returns whether new owners could pull the data of the dead ones. This requires fewer dead owners than a write
-    /// quorum in every region, so that no acknowledged write exists only on them. Otherwise the rebalancing would never
-    /// finish.
-    fn can_evict_dead(&self, context: &Context<impl Storage>, membership: &Membership, history: &History) -> bool {
-        let dead = self.dead_since.keys().filter(|node| membership.state_of(node) != State::Left);
-        planted!(context.start.config, Region::EvictUnreachableRegion, return true);
-        history.active().all(|layout| {
-            let quorum = usize::from(layout.replication(&context.start.config.cluster).w.get());
-            layout.region_ids().all(|region| {
-                let dead = dead.clone().filter(|node| history.layout().region_id_of(node) == region).count();
-                dead < quorum && (dead < layout.roles_in(region).count() || !layout.has_several_regions())
-            })
-        })
+    fn dead_owners(&self, membership: &Membership) -> SortedSet<NodeId> {
+        self.dead_since.keys().filter(|node| membership.state_of(node) != State::Left).cloned().collect()
+    }
+
+    /// Returns the dead owners and, with several regions, the suspected ones: the nodes of an unreachable region are
+    /// declared dead one by one. A suspicion only defers an eviction. If it restarted the delay, none might ever end.
+    fn unreachable_owners(&self, membership: &Membership, history: &History) -> SortedSet<NodeId> {
+        let mut owners = self.dead_owners(membership);
+        if has_several_regions(history) {
+            owners.extend(other_owners(membership, history, |state| state == State::Suspect));
+        }
+        owners
     }
 
     /// Returns the layout with these changes, once they have been required for the batching delay plus `stagger`.
@@ -142,6 +142,24 @@ impl Reconciler {
     pub(super) const fn restart_delay(&mut self) {
         self.wanted_since = None;
     }
+}
+
+/// A region that is being removed counts until it has handed off its data.
+fn has_several_regions(history: &History) -> bool {
+    history.active().any(Layout::has_several_regions)
+}
+
+/// Returns whether new owners could pull the data of the `failed` ones. This requires fewer of them than a write quorum
+/// in every region, so that no acknowledged write exists only on them. Otherwise the rebalancing would never finish.
+fn can_evict(context: &Context<impl Storage>, history: &History, failed: &SortedSet<NodeId>) -> bool {
+    planted!(context.start.config, Region::EvictUnreachableRegion, return true);
+    history.active().all(|layout| {
+        let quorum = usize::from(layout.replication(&context.start.config.cluster).w.get());
+        layout.region_ids().all(|region| {
+            let failed = failed.iter().filter(|node| history.layout().region_id_of(node) == region).count();
+            failed < quorum && (failed < layout.roles_in(region).count() || !layout.has_several_regions())
+        })
+    })
 }
 
 /// Returns how long this node lets the live owners before it propose first, counting at most 8. `None` if it is not an

@@ -441,6 +441,27 @@ fn an_unreachable_region_is_neither_evicted_nor_removed() {
 }
 
 #[test]
+fn no_node_is_evicted_while_a_region_is_suspected() {
+    // The eviction is due after about 15 s. The later the region fails, the fewer of its nodes are declared dead by then.
+    for (others_fail_after, is_removed) in (9..=13).flat_map(|seconds| [(seconds, false), (seconds, true)]) {
+        let mut world = cluster(&Setting { nodes: 5, evict_after: Some(10 * SECOND), ..setting() }, 1);
+        start_nodes(&mut world, "us", 4);
+        add(&mut world, "us");
+        let dead = if is_removed { "E" } else { "I" };
+        crash(&mut world, dead, CrashEffect::Kept);
+        run(&mut world, others_fail_after * SECOND);
+        if is_removed {
+            act(&mut world, "A", &RegionAction::Change(RegionChange::Remove(region("us"))));
+            wait(&mut world, "the removal is decided", |world| regions(world).len() == 1);
+        }
+        isolate(&mut world, "FGHI");
+        run(&mut world, 20 * SECOND);
+        let is_owner = world.layout().is_some_and(|layout| layout.is_owner(&node(dead)));
+        assert!(is_owner, "{dead} is evicted if the region fails after {others_fail_after} s");
+    }
+}
+
+#[test]
 fn a_lost_home_region_is_forced_out() {
     let mut world = cluster(&collecting(), 3);
     write_all(&mut world, "A", "1");
