@@ -10,7 +10,7 @@ use tempfile::TempDir;
 
 use crate::support::{Cluster, Node, wait_until};
 
-const RELEASES: [&str; 4] = ["490d8f9", "6a3a325", "09c4ff0", "afa2275"];
+const RELEASES: [&str; 4] = ["490d8f9", "6a3a325", "09c4ff0", "3bf6d2e"];
 /// The releases since 0.3.0, whose fixtures also use regions, the change feed, compression and another write quorum.
 const SINCE_REGIONS: &[&str] = RELEASES.split_at(3).1;
 /// The fields of a read that a backup preserves.

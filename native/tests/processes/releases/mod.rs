@@ -29,7 +29,7 @@ mod v09c4ff0 {
 
 #[rustfmt::skip]
 #[allow(warnings, reason = "generated, or frozen at its release")]
-mod vafa2275 {
+mod v3bf6d2e {
     mod client_api;
     mod core_api;
     pub(super) mod program;
@@ -46,8 +46,8 @@ async fn the_client_programs_of_every_release_work() {
     wait_until("the feed is enabled", || {
         cluster.nodes[0].cli(&["layout", "apply", "--feed-retention", "1h", "--yes"]).is_ok()
     });
-    let program = tokio::time::timeout(TIMEOUT, vafa2275::program::client(&endpoint));
-    program.await.expect("the feed reports the changes").expect("afa2275");
+    let program = tokio::time::timeout(TIMEOUT, v3bf6d2e::program::client(&endpoint));
+    program.await.expect("the feed reports the changes").expect("3bf6d2e");
 }
 
 #[test]
@@ -55,5 +55,5 @@ fn the_core_programs_of_every_release_work() {
     v490d8f9::program::core();
     v6a3a325::program::core();
     v09c4ff0::program::core();
-    vafa2275::program::core();
+    v3bf6d2e::program::core();
 }

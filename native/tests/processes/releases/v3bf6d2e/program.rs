@@ -1,4 +1,4 @@
-//! Uses what afa2275 added to the client and the core.
+//! Uses what 3bf6d2e added to the client and the core.
 
 use quorate_client::{Client, Feed, FeedEvent};
 use quorate_core::prefetch::Prefetch;
