@@ -23,7 +23,7 @@ use quorate_local::{Ports, Signal};
 
 use self::clients::Clients;
 use self::regions::Regions;
-use self::window::Window;
+use self::window::{Footprint, Window};
 use self::workloads::Client;
 use crate::build::server;
 use crate::demo::interruption;
@@ -36,6 +36,9 @@ use crate::support::workspace::Workspace;
 const WINDOW: Duration = Duration::from_secs(60);
 const WINDOWS_MIN: u32 = 12;
 const WINDOWS_PER_RESTART: u32 = 5;
+/// Memory and disk use follow the flushes of the WAL, which also come about once a minute. A single sample per window
+/// would drift through that sawtooth, and show it as slow growth.
+const SAMPLES_PER_WINDOW: u32 = 20;
 /// A restart would hide a leak, so one node of each region never restarts. `node-1` is the first Raft leader.
 const RESTARTS: [(usize, Signal); 6] =
     [(0, Signal::KILL), (3, Signal::TERM), (1, Signal::TERM), (4, Signal::KILL), (0, Signal::TERM), (1, Signal::KILL)];
@@ -130,13 +133,23 @@ impl Run<'_> {
                 let name = cluster::name(node);
                 remark = format!("  {name} {}", if signal == Signal::KILL { "killed" } else { "restarted" });
             }
-            self.wait_until(self.began + each * number)?;
+            let footprint = self.sample(self.began + each * (number - 1), each)?;
             let requests = self.clients.take_requests();
-            let window = Window::measure(&self.regions.all, &self.cluster, windows.last(), each * number, requests)?;
+            let window = Window::measure(&self.cluster, windows.last(), each * number, requests, &footprint)?;
             println!("{window}{remark}");
             windows.push(window);
         }
         Ok(windows)
+    }
+
+    /// Samples the nodes until the end of a window.
+    fn sample(&mut self, start: Instant, length: Duration) -> Result<Footprint> {
+        let mut footprint = Footprint::default();
+        for sample in 1..=SAMPLES_PER_WINDOW {
+            self.wait_until(start + length * sample / SAMPLES_PER_WINDOW)?;
+            footprint.sample(&self.regions.all, &self.cluster)?;
+        }
+        Ok(footprint)
     }
 
     fn restart(&mut self, node: usize, signal: Signal, downtime: Duration) -> Result<()> {

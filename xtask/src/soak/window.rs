@@ -1,4 +1,4 @@
-//! The measurements of one window: the clients' requests during it, and the nodes' resources at its end.
+//! The measurements of one window: the clients' requests and the nodes' resources.
 
 use std::fmt;
 use std::time::Duration;
@@ -40,25 +40,48 @@ struct Resources {
     cpu_percent: f64,
 }
 
+/// The samples of each node's memory and disk use during a window, as sums in bytes.
+#[derive(Default)]
+pub(super) struct Footprint {
+    samples: u32,
+    memory: [u64; NODES as usize],
+    disk: [u64; NODES as usize],
+}
+
+impl Footprint {
+    pub(super) fn sample(&mut self, plan: &Plan, cluster: &Cluster) -> Result<()> {
+        for node in 0..NODES.into() {
+            let name = cluster::name(node);
+            self.memory[node] += usage::resident_bytes(&[cluster.process_id(&name)?])?;
+            self.disk[node] += directory::bytes(&plan.data.join(name))?;
+        }
+        self.samples += 1;
+        Ok(())
+    }
+
+    fn mean_mib(&self, sum: u64) -> f64 {
+        sum as f64 / f64::from(self.samples) / MIB
+    }
+}
+
 impl Window {
     /// Measures the window that follows `last`.
     pub(super) fn measure(
-        plan: &Plan,
         cluster: &Cluster,
         last: Option<&Self>,
         end: Duration,
         mut requests: Vec<Request>,
+        footprint: &Footprint,
     ) -> Result<Self> {
         let length = end.saturating_sub(last.map_or(Duration::ZERO, |last| last.end));
         let resources = |node: usize| {
-            let name = cluster::name(node);
-            let id = cluster.process_id(&name)?;
+            let id = cluster.process_id(&cluster::name(node))?;
             let cpu_time = usage::cpu_time(&[id])?;
             let before = last.map(|last| last.nodes[node].process).filter(|(last_id, _)| *last_id == id);
             let used = cpu_time.saturating_sub(before.unwrap_or_default().1);
             Ok(Resources {
-                memory_mib: usage::resident_bytes(&[id])? as f64 / MIB,
-                disk_mib: directory::bytes(&plan.data.join(name))? as f64 / MIB,
+                memory_mib: footprint.mean_mib(footprint.memory[node]),
+                disk_mib: footprint.mean_mib(footprint.disk[node]),
                 descriptors: usage::descriptors(id)? as f64,
                 process: (id, cpu_time),
                 cpu_percent: 100.0 * used.div_duration_f64(length),
@@ -70,7 +93,7 @@ impl Window {
             requests: requests.len(),
             failed: requests.iter().filter(|request| request.failed).count(),
             p99_ms: requests.get(requests.len() * 99 / 100).map_or(f64::INFINITY, |at| at.latency.as_secs_f64() * 1e3),
-            nodes: (0..plan.size.into()).map(resources).collect::<Result<_>>()?,
+            nodes: (0..NODES.into()).map(resources).collect::<Result<_>>()?,
             load: usage::load_average()?,
         })
     }
