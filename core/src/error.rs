@@ -5,8 +5,6 @@ use alloc::vec::Vec;
 
 use serde::{Deserialize, Serialize};
 
-#[doc(hidden)]
-pub use crate::aliases::error::*;
 use crate::causality::CrdtType;
 use crate::cluster_version::ClusterVersion;
 use crate::id::NodeId;

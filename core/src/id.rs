@@ -8,8 +8,6 @@ use core::hash::{Hash, Hasher};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use smol_str::SmolStr;
 
-#[doc(hidden)]
-pub use crate::aliases::id::*;
 use crate::digest;
 use crate::limits;
 

@@ -19,7 +19,6 @@ extern crate alloc;
 #[cfg(test)]
 extern crate std;
 
-mod aliases;
 pub mod broadcast;
 pub mod causality;
 pub mod change;
@@ -61,6 +60,3 @@ pub mod transaction;
 pub mod value;
 pub mod view;
 mod wire;
-
-#[doc(hidden)]
-pub use self::aliases::{gossip, level};

@@ -3,9 +3,6 @@
 use core::ops::RangeInclusive;
 use core::time::Duration;
 
-#[doc(hidden)]
-pub use crate::aliases::limits::*;
-
 /// Longest node id, zone and cluster name, in bytes.
 pub const NODE_ID_BYTES_MAX: usize = 64;
 /// Longest address, in bytes: a DNS name and a port.

@@ -39,9 +39,6 @@ pub(crate) use listing::IndexRun;
 pub use listing::{ListFilter, ListMessage, ListPart, ListResponse, Listed};
 pub use strong::{SnapshotPage, StrongMessage, StrongReplicaState};
 
-#[doc(hidden)]
-pub use crate::aliases::message::*;
-
 /// The layout of a flow control message. No cluster has its version, so releases without flow control respond with
 /// [`Rejection::Layout`] and change nothing.
 ///

@@ -4,8 +4,6 @@
 
 use alloc::vec::Vec;
 
-#[doc(hidden)]
-pub use crate::aliases::outage::*;
 use crate::config::Replication;
 use crate::hash::{Position, Slice};
 use crate::id::NodeId;

@@ -211,7 +211,6 @@ pub enum PlantedBug {
 /// A bug in the replication between regions. A step of a schedule injects it, through a reserved tag of the nodes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-#[non_exhaustive]
 pub enum RegionBug {
     /// Writes without a context are proposed, although another region may accept a competing proposal.
     ProposeAcrossRegions,

@@ -11,8 +11,6 @@ use core::ops::Bound;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
-#[doc(hidden)]
-pub use crate::aliases::storage::*;
 use crate::hash::StableHasher;
 
 /// The sequence number of a batch in its store. If a batch is durable, so are all earlier ones.

@@ -28,8 +28,6 @@ pub use self::raft_activity::{
 pub use self::regions::{BacklogView, RegionView};
 pub use self::strong::{ContentView, EntryView, RaftMemberView, RaftRole, StepView, StrongView, WaitView};
 pub use self::version::{PartKind, VersionView};
-#[doc(hidden)]
-pub use crate::aliases::view::*;
 use crate::causality::{CrdtType, SiblingSet, VersionVector};
 use crate::event::{EventId, LossReason, MessageKind, OperationKind};
 use crate::hash::Position;

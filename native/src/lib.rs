@@ -6,7 +6,6 @@
 // These macros panic on a closed pipe: use `console`.
 #![cfg_attr(not(test), warn(clippy::print_stdout, clippy::print_stderr))]
 
-mod aliases;
 pub mod cli;
 mod epoch;
 pub mod server;
@@ -26,5 +25,3 @@ pub mod client {
 #[cfg(fuzzing)]
 #[doc(hidden)]
 pub use self::server::untrusted;
-#[doc(hidden)]
-pub use crate::aliases::root::*;

@@ -16,7 +16,6 @@
 //! Workers for the simulator, for exercises and for files, and the dashboard, which a node selects in the HTML that it
 //! serves. They are one package, so that the core is compiled once. The UI and its workers exchange postcard messages.
 
-mod aliases;
 pub mod components;
 pub mod dashboard;
 #[cfg(test)]
@@ -27,6 +26,3 @@ pub mod playground;
 pub mod render;
 pub mod text;
 pub mod views;
-
-#[doc(hidden)]
-pub use crate::aliases::root::*;

@@ -43,9 +43,6 @@ use event::Log;
 use incoming_queries::{IncomingQueries, Step};
 use outgoing_queries::{OutgoingQueries, Pace};
 
-#[doc(hidden)]
-pub use crate::aliases::broadcast::*;
-
 /// The name prefix that is reserved for built-in events and queries.
 pub const RESERVED: &str = "quorate.";
 /// The built-in query to which every node replies with its [`Health`].

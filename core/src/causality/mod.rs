@@ -61,6 +61,3 @@ pub(crate) use token::ClientContext;
 pub use token::decode_unverified;
 pub use token::{CONTEXT_TEXT_BYTES_MAX, ContextError, ContextSecret, decode, encode};
 pub use vector::{DotRange, VersionVector};
-
-#[doc(hidden)]
-pub use crate::aliases::causality::*;

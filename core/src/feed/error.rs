@@ -4,7 +4,6 @@ use crate::listing::ListError;
 
 /// The reason why changes could not be read. Nothing was changed.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[non_exhaustive]
 pub enum FeedError {
     /// The cluster has no feed.
     #[error("the change feed is disabled: enable it with `quorate layout apply --feed-retention 24h`")]

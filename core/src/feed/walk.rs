@@ -18,7 +18,6 @@ use crate::time::Time;
 
 /// A response of the feed.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct Changes {
     /// The current state of each changed key. An absent key has no values, and is not lost.
     pub found: Vec<ListedKey>,

@@ -79,7 +79,6 @@ pub enum Change {
 /// One change to the regions of a layout. Needs [`ClusterVersion::REGIONS`].
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-#[non_exhaustive]
 pub enum RegionChange {
     /// Adds a region. The node that handles the request admits the region's live members with it.
     Add(Region),
@@ -98,7 +97,6 @@ pub enum RegionChange {
 
 /// Everything that one layout version changes.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct ChangeSet {
     /// The changes, applied in order.
     pub changes: Vec<Change>,

@@ -53,8 +53,6 @@ pub(crate) use self::regions::RegionId;
 pub(crate) use self::rings::Regional;
 pub use self::rings::{Active, Rings};
 use self::terms::Terms;
-#[doc(hidden)]
-pub use crate::aliases::layout::*;
 use crate::cluster_version::ClusterVersion;
 use crate::config::{ClusterConfig, Placement, Replication, Strategies};
 use crate::hash::StableHasher;

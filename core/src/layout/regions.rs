@@ -65,7 +65,6 @@ impl Regions {
 
 /// The reason why a change of the regions was rejected. Nothing was changed.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[non_exhaustive]
 pub enum RegionError {
     /// No region has this name.
     #[error("the cluster has no region {0}")]

@@ -73,9 +73,6 @@ use roster::Roster;
 use rumor::Rumors;
 use suspicion::{Limits, Suspicion};
 
-#[doc(hidden)]
-pub use crate::aliases::membership::*;
-
 /// The number of random members that receive updates in one gossip round.
 pub const GOSSIP_FANOUT: usize = 3;
 /// The number of remembered members to sync with at startup.

@@ -3,7 +3,6 @@
 /// A class of messages. A runtime should deliver each in order, on a connection of its own, so that bulk data cannot
 /// delay a heartbeat. Reordering within a lane is safe, but causes needless retries.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-#[non_exhaustive]
 pub enum Lane {
     /// Failure detection and the layout.
     Membership,

@@ -74,8 +74,6 @@ use self::saved_members::SavedMembers;
 use self::seeds::Seeds;
 use self::user_events::UserEvents;
 use self::versions::Versions;
-#[doc(hidden)]
-pub use crate::aliases::node::*;
 use crate::broadcast::Broadcast;
 use crate::effects::Outputs;
 use crate::id::Token;

@@ -48,8 +48,6 @@ pub use self::message::{
 };
 use self::replication::Leadership;
 pub use self::settings::{RaftSettings, RaftSettingsError};
-#[doc(hidden)]
-pub use crate::aliases::raft::*;
 use crate::id::{NodeId, RaftMemberId};
 use crate::planted::{Planted, planted};
 use crate::rng::Rng;

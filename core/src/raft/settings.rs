@@ -7,7 +7,6 @@ use crate::limits;
 
 /// The timing of Raft, the size of its log, and the retention of the history.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct RaftSettings {
     /// The interval between the leader's heartbeats. Defaults to 100 ms.
     pub heartbeat_interval: Duration,
@@ -21,7 +20,6 @@ pub struct RaftSettings {
 
 /// The setting that is out of range.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[non_exhaustive]
 pub enum RaftSettingsError {
     /// The heartbeat interval is out of range.
     #[error("the heartbeat interval must be {:?} to {:?}", .0.start(), .0.end())]

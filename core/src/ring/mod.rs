@@ -35,9 +35,6 @@ pub use preference::PreferenceList;
 use index::Index;
 use preference::{Lists, Zones};
 
-#[doc(hidden)]
-pub use crate::aliases::ring::*;
-
 /// A point on the ring that belongs to a node, also known as a virtual node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[doc(alias = "vnode")]

@@ -54,6 +54,3 @@ pub use world::disk::{Corruption, SimStore};
 pub use world::host::node_name;
 pub use world::raft_settings::RAFT_SETTINGS_SEEDS;
 pub use world::slow_reads::SLOW_READ_SEEDS;
-
-#[doc(hidden)]
-pub use crate::aliases::sim::*;

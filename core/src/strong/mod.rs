@@ -47,8 +47,6 @@ use self::requests::{Caller, Requests};
 #[cfg(feature = "sim")]
 pub(crate) use self::state_machine::{key_of, model};
 pub use self::status::{RaftMemberStatus, StrongStatus};
-#[doc(hidden)]
-pub use crate::aliases::strong::*;
 use crate::effects::Outputs;
 use crate::node::StartError;
 use crate::prefetch::{POLL_INTERVAL, Prefetch, Prefetcher};

@@ -18,8 +18,6 @@ pub use self::request::{
     Changed, KeyPage, KeyRange, ReadConsistency, ResponsePayload, StrongError, StrongQuery, StrongReply, StrongRequest,
     StrongResponse,
 };
-#[doc(hidden)]
-pub use crate::aliases::transaction::*;
 use crate::id::{NameError, RequestKey};
 use crate::limits;
 use crate::value::Value;

@@ -11,7 +11,6 @@ use crate::layout::Rings;
 
 /// The writes that another region has yet to confirm.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct BacklogView {
     /// That region.
     pub region: Region,
@@ -23,7 +22,6 @@ pub struct BacklogView {
 
 /// A region of the newest layout.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct RegionView {
     /// Its name.
     pub name: Region,

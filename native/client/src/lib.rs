@@ -41,7 +41,6 @@
 
 #![forbid(unsafe_code)]
 
-mod aliases;
 pub mod api;
 #[cfg(not(target_arch = "wasm32"))]
 mod change;

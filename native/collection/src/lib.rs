@@ -69,7 +69,6 @@ impl Kind {
 
 /// An element of a collection.
 #[derive(Clone, Copy, Debug, PartialEq)]
-#[non_exhaustive]
 pub struct Element<'a> {
     /// The field or member, or the element of a list.
     pub name: &'a [u8],
@@ -81,7 +80,6 @@ pub struct Element<'a> {
 
 /// The reason why bytes are not a collection.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Malformed {
     /// The array's header is missing or invalid.
     NoArray,

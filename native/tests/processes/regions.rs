@@ -11,7 +11,7 @@ use crate::cluster::under_load::{Clients, wait_settled};
 use crate::docs::manual;
 use crate::eventual::crdt::partition::connect;
 use crate::eventual::crdt::partition::network::LinkFault;
-use crate::releases::data;
+use crate::releases;
 use crate::support::{Cluster, Node, TIMEOUT, wait_until};
 
 /// Creates the nodes of some regions, named `eu-1` and so on.
@@ -92,7 +92,7 @@ fn assert_strong(node: &Node, value: &str) {
 
 #[test]
 fn a_released_cluster_is_upgraded_gains_a_region_and_gives_one_up_under_load() {
-    let root = data::unpack("09c4ff0");
+    let root = releases::unpack("09c4ff0");
     let fixture = root.path().join("stopped-lsm");
     let flags = ["--strategy", "last:=lww"];
     let mut cluster = Cluster::start_with(3, &flags, |node| node.directory = fixture.join(&node.id));
@@ -129,7 +129,7 @@ fn a_released_cluster_is_upgraded_gains_a_region_and_gives_one_up_under_load() {
     nodes[0].wait_log("Set --region eu");
     let emptied = plan(&nodes[0], json!({ "remove": ["us-1", "us-2", "us-3"] }));
     assert!(emptied.message().contains("--remove-region us"), "{}", emptied.message());
-    data::assert_reads(&nodes[3], &fixture, &data::CONTENT);
+    releases::assert_reads(&nodes[3], &fixture, &releases::CONTENT);
     clients.wait_writes(20);
 
     clients.set_nodes(&nodes[3..]);
@@ -138,7 +138,7 @@ fn a_released_cluster_is_upgraded_gains_a_region_and_gives_one_up_under_load() {
     settle(&nodes[3..]);
     clients.wait_writes(20);
     assert_eq!(clients.read_back(&nodes[3..].iter().collect::<Vec<_>>(), 40).missed, 0);
-    data::assert_reads(&nodes[4], &fixture, &data::CONTENT);
+    releases::assert_reads(&nodes[4], &fixture, &releases::CONTENT);
 }
 
 #[test]

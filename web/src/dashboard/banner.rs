@@ -5,8 +5,6 @@ use yew::prelude::*;
 use super::connection::Connection;
 use super::failover::Contact;
 use super::notice::allow_origin;
-#[doc(hidden)]
-pub use crate::aliases::dashboard_banner::*;
 use crate::platform::browser::now_ms;
 
 /// The time for which a reconnection goes unmentioned, in milliseconds.

@@ -10,9 +10,6 @@ use quorate_core::sim::player::{Condition, Speed};
 use quorate_core::time::Time;
 use quorate_core::view::{AbsenceView, OperationView, VersionView};
 
-#[doc(hidden)]
-pub use crate::aliases::text_format::*;
-
 /// Times from here on are wall-clock times, in nanoseconds since the Unix epoch. No simulation runs for years.
 const WALL_CLOCK_MIN: Time = Time(1_000_000_000_000_000_000);
 

@@ -185,8 +185,7 @@ fn cycles_are_found_at_every_depth_and_through_re_exports() {
 #[test]
 fn modules_have_no_dependency_cycles() {
     let is_module = |name: &str| !name.ends_with("tests.rs") && !name.contains("/tests/") && !name.contains("/bin/");
-    // A module re-exports its former names from `aliases`, which is no real dependency.
-    let sources = files("rs").into_iter().filter(|(name, _)| is_module(name) && !name.ends_with("/aliases.rs"));
+    let sources = files("rs").into_iter().filter(|(name, _)| is_module(name));
     let sources: Vec<_> = sources.map(|(name, text)| (name, code(&text))).collect();
     none(&cycles(&sources.iter().map(|(name, code)| (name.as_str(), code.as_str())).collect::<Vec<_>>()));
 }

@@ -65,7 +65,6 @@ exemptions! {
 
 /// How many histories of one kind an exemption has excused in a run.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Excused {
     /// The name of the exemption.
     pub exemption: &'static str,

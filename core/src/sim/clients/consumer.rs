@@ -43,7 +43,6 @@ enum Walk {
 
 /// A simulated consumer of the change feed.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct Consumer {
     /// The keys that it holds.
     pub keys: BTreeMap<Key, SiblingSet>,

@@ -23,7 +23,6 @@ const TIMEOUT: Duration = Duration::from_secs(1_200);
 
 /// What a growth has cost until every node was ready, and all rebalancing was complete.
 #[derive(Clone, Copy, Debug, Default)]
-#[non_exhaustive]
 pub struct Cost {
     /// The simulated time.
     pub took: Duration,

@@ -21,8 +21,6 @@ pub use self::display::{LessonStage, Traffic};
 pub(super) use self::progress::LessonProgress;
 pub use self::rules::forbidden;
 pub use self::validate::ValidationError;
-#[doc(hidden)]
-pub use crate::aliases::sim_lesson::*;
 use crate::config::{Placement, Replication};
 use crate::id::{Key, NodeId};
 use crate::sim::{Action, Schedule, Setting};

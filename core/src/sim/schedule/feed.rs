@@ -12,7 +12,6 @@ pub const FEED_SEEDS: Range<u64> = 9_000_000_000_000..10_000_000_000_000;
 /// What an operator or a consumer does about the feed.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-#[non_exhaustive]
 pub enum FeedAction {
     /// Requests a retention in seconds; 0 disables the feed.
     Retain(u32),

@@ -26,7 +26,6 @@ pub const ALL_REGIONS_CLIENT: &str = "global";
 /// What an operator does about regions.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-#[non_exhaustive]
 pub enum RegionAction {
     /// Starts a new node in a region.
     Start(Region),

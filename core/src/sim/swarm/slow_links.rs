@@ -25,7 +25,6 @@ const OVERHEAD: Duration = Duration::from_secs(240);
 
 /// A cause of bulk traffic.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Transfer {
     /// A node joins.
     Join,
@@ -46,7 +45,6 @@ impl Transfer {
 
 /// One run.
 #[derive(Clone, Copy, Debug)]
-#[non_exhaustive]
 pub struct Scenario {
     /// The seed, which also picks the node.
     pub seed: u64,

@@ -14,7 +14,6 @@ const BACKLOG_BYTES_MAX: u64 = 64 * 1_024 * 1_024;
 
 /// The capacity of each node's downlink.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Bandwidth {
     /// The rate.
     pub bits_per_second: u64,

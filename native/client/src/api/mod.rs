@@ -64,8 +64,6 @@ pub use self::ttl::*;
 pub use self::upgrade::*;
 pub use self::warning::*;
 pub use self::whoami::*;
-#[doc(hidden)]
-pub use crate::aliases::api::*;
 
 /// The path of an eventual key, without the key.
 pub const DATA: &str = "/api/v1/data/";

@@ -12,6 +12,3 @@ mod written;
 pub use clients::{Load, Pace};
 pub use statistics::Statistics;
 pub use written::{LostWrite, Written};
-
-#[doc(hidden)]
-pub use crate::aliases::cli_load::*;

@@ -28,6 +28,3 @@ pub(crate) use units::{list_items, parse_endpoint};
 pub(crate) use urls::RegistryKind;
 pub use urls::{DiscoveryService, HttpUrl};
 pub(crate) use variables::path_without_line_end;
-
-#[doc(hidden)]
-pub use crate::aliases::server_config::*;

@@ -82,8 +82,6 @@ use self::outbox::Outbox;
 use self::shard::ShardMachine;
 use self::startup::StateMachines;
 use self::strong::StrongMachine;
-#[doc(hidden)]
-pub use crate::aliases::server_runtime::*;
 use crate::server::config::Settings;
 use crate::server::discovery::Discovery;
 use crate::server::memory::Account;

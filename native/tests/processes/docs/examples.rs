@@ -17,8 +17,8 @@ use std::fs;
 use std::path::Path;
 use std::time::Duration;
 
-use quorate_client::Change;
-use quorate_client::strong::Expected;
+use quorate_client::strong::{Attempt, Expected, KeyEvent};
+use quorate_client::{Change, ErrorKind, FeedEvent};
 
 use crate::support::Cluster;
 
@@ -66,6 +66,27 @@ async fn examples(clean: impl AsyncFn(u64) -> Result<(), Box<dyn Error>>) -> Res
     let lock = strong.lock("jobs/cleaner", Duration::from_secs(10)).await?;
     clean(lock.fencing_token()).await?;
     lock.release().await?;
+    Ok(())
+}
+
+/// Uses the names that the manual shows outside its examples: in sentences, tables and comments.
+#[expect(dead_code, reason = "it is only compiled")]
+async fn names(client: quorate::Client) -> Result<(), quorate::client::Error> {
+    let _ = (client.sorted_keys("user:", "user:1".."user:5"), client.sorted_keys("user:", ..));
+    client.expire("cart", Duration::from_secs(1)).await?;
+    client.persist("cart").await?;
+    match client.in_all_regions().get("cart").await {
+        Ok(found) => drop((found.value(), &found.values, &found.context)),
+        Err(error) => drop((error.may_appear(), error.kind() == ErrorKind::WrongCluster)),
+    }
+    let event = client.follow("user:", None).next().await;
+    let _ = matches!(event, Some(Ok(FeedEvent::Reset | FeedEvent::Key(_) | FeedEvent::Checkpoint { .. })));
+    let strong = client.strong();
+    let attempt = strong.put_if("color", "green", Expected::Revision(1)).await?;
+    let _ = matches!(attempt, Attempt::Written { .. } | Attempt::Refused { .. });
+    strong.delete_prefix("jobs/").await?;
+    let event = strong.watch("jobs/", None).await?.next_event().await?;
+    let _ = matches!(event.keys[0], KeyEvent::Put(_) | KeyEvent::Deleted(_) | KeyEvent::Expired(_));
     Ok(())
 }
 

@@ -30,9 +30,6 @@ pub use no_response::declining_response;
 pub use suspicion::explain_suspicion;
 pub use values::{siblings, stale};
 
-#[doc(hidden)]
-pub use crate::aliases::model_explain::*;
-
 /// Returns all explanations of an operation.
 #[must_use]
 pub fn operation(model: &Model, operation: &OperationView) -> Vec<Explanation> {

@@ -8,7 +8,6 @@ use crate::model::{Pacing, StageView};
 
 /// A request to the simulator.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub enum Request {
     /// A command for the player. Setting a speed turns automatic speed off.
     Command(Box<Command>),

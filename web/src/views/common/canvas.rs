@@ -13,8 +13,6 @@ use yew::prelude::*;
 
 use super::drawing::{Drawing, Size};
 use super::sheet::Sheet;
-#[doc(hidden)]
-pub use crate::aliases::views_common_canvas::*;
 use crate::model::{Model, Selection, Snapshot};
 use crate::render::draw_list::DrawList;
 use crate::render::painter::Painter;

@@ -7,8 +7,6 @@ use quorate_core::sim::{Action, ClientOperation, RequestOptions, Schedule, Setti
 use quorate_core::time::Time;
 use quorate_core::view::OperationView;
 
-#[doc(hidden)]
-pub use crate::aliases::views_raft_comparison::*;
 use crate::model::{Model, outcome};
 use crate::text::format;
 

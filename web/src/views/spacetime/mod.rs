@@ -26,6 +26,3 @@ pub use folded_gossip::unfolded;
 pub use lanes::Lanes;
 pub use positions::under;
 pub use scale::Scale;
-
-#[doc(hidden)]
-pub use crate::aliases::views_spacetime::*;

@@ -4,8 +4,6 @@ use quorate_core::config::Replication;
 use quorate_core::sim::ConsistencyOptions;
 use yew::prelude::*;
 
-#[doc(hidden)]
-pub use crate::aliases::playground_panels_controls_request_options::*;
 use crate::platform::browser::value_of;
 use crate::playground::msg::Msg;
 use crate::playground::panels::checkbox::checkbox;
