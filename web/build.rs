@@ -3,7 +3,7 @@
 use std::path::Path;
 use std::{fs, io};
 
-const SOURCES: [&str; 3] = ["../core/src", "exercises", "src/model/exercise"];
+const SOURCES: [&str; 4] = ["../core/src", "../core/sim/src", "exercises", "src/model/exercise"];
 
 fn main() -> io::Result<()> {
     let mut text = Vec::new();

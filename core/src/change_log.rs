@@ -55,7 +55,7 @@ impl LogPosition {
 
 /// A request for the rows of all slices of one shard.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct LogQuery {
+pub struct LogQuery {
     /// The last row that the reader has seen, or `None` to get only the newest position.
     pub(crate) after: Option<LogPosition>,
     pub(crate) rows_max: u32,
@@ -79,11 +79,11 @@ pub(crate) struct LogPage {
 }
 
 /// Encodes a value as text. The released message and page types cannot gain variants, so they carry the log that way.
-pub(crate) fn pack(value: &impl Serialize) -> String {
+pub fn pack(value: &impl Serialize) -> String {
     URL_SAFE_NO_PAD.encode(wire::encode(value))
 }
 
 /// Reverses [`pack`]. Returns `None` if the text is malformed.
-pub(crate) fn unpack<T: DeserializeOwned>(text: &str) -> Option<T> {
+pub fn unpack<T: DeserializeOwned>(text: &str) -> Option<T> {
     postcard::from_bytes(&URL_SAFE_NO_PAD.decode(text).ok()?).ok()
 }

@@ -7,9 +7,9 @@
 //! A node consists of three state machines: [`node::Node`] (membership and ownership), [`shard::Shard`] (the eventual
 //! keys of some slices of the ring) and [`strong::Strong`] (the strong keys, replicated by Raft). Each is driven
 //! through a single method, `step`. A runtime feeds them inputs and executes their outputs: either the native server or
-//! the simulator in `sim`.
+//! the simulator, `quorate-sim`.
 //!
-//! Each module uses only those after it: `sim`, `shard`, `strong`, `salvage`, `node`, `message`, `view`, `effects`,
+//! Each module uses only those after it: `shard`, `strong`, `salvage`, `node`, `message`, `view`, `effects`,
 //! `request`, `change`, `transaction`, `listing`, `outage`, `event`, `layout`, `broadcast`, `merkle`, `raft`,
 //! `membership`, `ring`, `error`, `causality`, `prefetch`, `storage`, and then the basic types.
 #![no_std]
@@ -22,7 +22,7 @@ extern crate std;
 pub mod broadcast;
 pub mod causality;
 pub mod change;
-mod change_log;
+pub mod change_log;
 pub mod cluster_version;
 pub mod config;
 mod digest;
@@ -50,13 +50,11 @@ pub mod ring;
 pub mod rng;
 pub mod salvage;
 pub mod shard;
-#[cfg(feature = "sim")]
-pub mod sim;
-mod sorted;
+pub mod sorted;
 pub mod storage;
 pub mod strong;
 pub mod time;
 pub mod transaction;
 pub mod value;
 pub mod view;
-mod wire;
+pub mod wire;

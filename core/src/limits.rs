@@ -35,7 +35,7 @@ pub const CRDT_RESTORE_FACTOR: usize = 9;
 /// The same factor while earlier releases may be members, which decode only 10,000 versions.
 pub(crate) const CRDT_RESTORE_FACTOR_MIXED: usize = 3;
 /// Most expiry times whose data a key keeps while an owner cannot confirm that it has expired.
-pub(crate) const UNCONFIRMED_EXPIRIES_MAX: usize = 8;
+pub const UNCONFIRMED_EXPIRIES_MAX: usize = 8;
 /// Most bytes of that data, besides what expired first. [`CRDT_ENTRIES_MAX`] limits its versions likewise.
 pub(crate) const UNCONFIRMED_BYTES_MAX: usize = 1_024 * 1_024;
 /// Most keys that a shard reads in all regions at once, to confirm that data has expired.
@@ -43,7 +43,7 @@ pub(crate) const CONFIRMATIONS_MAX: usize = 64;
 /// Most keys for which it remembers the result.
 pub(crate) const CONFIRMED_KEYS_MAX: usize = 4_096;
 /// Most keys for which a shard remembers that it has issued a dot without storing it.
-pub(crate) const UNSTORED_KEYS_MAX: usize = 1_024;
+pub const UNSTORED_KEYS_MAX: usize = 1_024;
 /// Most runs of a counter. Each new store can add one; beyond the limit, such a store rejects increments.
 pub const COUNTER_RUNS_MAX: usize = ACTORS_MAX;
 /// Most runs of a decoded counter. Concurrent increments may exceed [`COUNTER_RUNS_MAX`].
@@ -99,7 +99,7 @@ pub const EXCLUSIONS_MAX: usize = 1_000;
 /// Most regions of a cluster.
 pub const REGIONS_MAX: usize = 3;
 /// Most anti-entropy turns of a slice from one comparison with the other regions to the next.
-pub(crate) const REMOTE_EXCHANGE_TURNS: u8 = 10;
+pub const REMOTE_EXCHANGE_TURNS: u8 = 10;
 /// Most keys in a page of the outbox.
 pub(crate) const OUTBOX_PAGE_ROWS_MAX: u32 = 64;
 /// Most pushes of a shard in flight, and their bytes, at which a new write is still sent to the other regions at once.

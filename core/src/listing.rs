@@ -15,7 +15,7 @@ use core::time::Duration;
 
 pub use self::range::{KeyRange, key_cursor_text, parse_key_cursor};
 pub use self::request::SortedRequest;
-pub(crate) use self::request::{ReadBudget, Scope, Target};
+pub use self::request::{ReadBudget, Scope, Target};
 pub use self::sorted::SortedWalk;
 use crate::causality::SiblingSet;
 use crate::hash::{Position, Slice};

@@ -238,8 +238,8 @@ impl RegionBug {
     ];
 
     /// Returns the tag that enables it.
-    #[cfg(any(feature = "planted", feature = "sim"))]
-    pub(crate) fn tag(self) -> alloc::string::String {
+    #[cfg(any(feature = "planted", feature = "inspection"))]
+    pub fn tag(self) -> alloc::string::String {
         alloc::format!("quorate.bug.{}", self as u8)
     }
 }

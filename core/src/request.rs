@@ -155,7 +155,7 @@ impl Request {
     }
 
     /// Returns the TTL, until it is converted to an expiry time.
-    pub(crate) fn ttl(&self) -> Option<Duration> {
+    pub fn ttl(&self) -> Option<Duration> {
         self.ttl_ms.map(Duration::from_millis).or_else(|| self.ttl_s.map(Duration::from_secs))
     }
 

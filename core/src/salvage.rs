@@ -18,7 +18,7 @@ pub const LOG_ROWS: &[u8] = b"strong/log/";
 /// The prefixes of the indexes over the objects in [`Space::Meta`].
 const INDEX_ROWS: [&[u8]; 3] = [b"shard/deleted/", b"shard/ending/", OUTBOX_ROWS];
 /// The prefix of the keys that other regions may lack, in [`Space::Meta`].
-pub(crate) const OUTBOX_ROWS: &[u8] = b"shard/outbox/";
+pub const OUTBOX_ROWS: &[u8] = b"shard/outbox/";
 /// The prefix of the key index in [`Space::Meta`], with the marks of its progress. It can be dropped, but only as a
 /// whole: the shards then rebuild it.
 pub const KEY_INDEX_ROWS: &[u8] = b"shard/keys/";

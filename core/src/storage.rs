@@ -383,8 +383,8 @@ impl MemoryStore {
     }
 
     /// Replaces every row that equals `content`, including those in the undo log.
-    #[cfg(feature = "sim")]
-    pub(crate) fn replace_everywhere(&mut self, content: &[u8], by: &Bytes) {
+    #[cfg(feature = "inspection")]
+    pub fn replace_everywhere(&mut self, content: &[u8], by: &Bytes) {
         for row in self.spaces.iter_mut().flat_map(BTreeMap::values_mut).filter(|row| **row == content) {
             self.bytes = self.bytes + by.len() - content.len();
             *row = by.clone();

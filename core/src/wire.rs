@@ -43,7 +43,7 @@ impl Flavor for Buffer {
 ///
 /// # Panics
 /// Panics if the value cannot be serialised, which is not the case for any type that this crate sends or stores.
-pub(crate) fn encode(value: &impl Serialize) -> Vec<u8> {
+pub fn encode(value: &impl Serialize) -> Vec<u8> {
     let mut bytes = Vec::with_capacity(USUAL_BYTES);
     append(value, &mut bytes);
     bytes
@@ -55,10 +55,10 @@ pub(crate) fn append(value: &impl Serialize, bytes: &mut Vec<u8>) {
     *bytes = postcard::serialize_with_flavor(value, buffer).expect("messages and rows are serialisable");
 }
 
-#[cfg(any(test, feature = "sim"))]
+#[cfg(any(test, feature = "inspection"))]
 mod gauge;
-#[cfg(any(test, feature = "sim"))]
-pub(crate) use self::gauge::required_version;
+#[cfg(any(test, feature = "inspection"))]
+pub use self::gauge::required_version;
 
 #[cfg(test)]
 pub(crate) mod tests;

@@ -3,12 +3,11 @@
 
 use std::time::Duration;
 
-use quorate_core::sim;
 use wasm_bindgen::prelude::*;
 
 /// A cluster under load: 10,000 keys, 100 operations a second, no events recorded.
 #[wasm_bindgen]
-pub struct Bench(sim::Bench);
+pub struct Bench(quorate_sim::Bench);
 
 #[wasm_bindgen]
 impl Bench {
@@ -21,7 +20,7 @@ impl Bench {
         if !(1..=64).contains(&nodes) {
             return Err(JsError::new(&format!("a benchmark cluster needs 1 to 64 nodes, not {nodes}")));
         }
-        Ok(Self(sim::Bench::new(nodes.into())))
+        Ok(Self(quorate_sim::Bench::new(nodes.into())))
     }
 
     /// Runs the load for `seconds` of simulated time.
@@ -40,7 +39,7 @@ impl Bench {
 
 /// A cluster whose members only gossip.
 #[wasm_bindgen]
-pub struct Gossip(sim::gossip::Cluster);
+pub struct Gossip(quorate_sim::gossip::Cluster);
 
 #[wasm_bindgen]
 impl Gossip {
@@ -53,8 +52,8 @@ impl Gossip {
         if !(2..=10_000).contains(&nodes) {
             return Err(JsError::new(&format!("a gossip cluster needs 2 to 10,000 members, not {nodes}")));
         }
-        let setting = sim::gossip::Setting { nodes, loss_per_million: 0, seed: 0, lifeguard: true };
-        Ok(Self(sim::gossip::Cluster::new(setting)))
+        let setting = quorate_sim::gossip::Setting { nodes, loss_per_million: 0, seed: 0, lifeguard: true };
+        Ok(Self(quorate_sim::gossip::Cluster::new(setting)))
     }
 
     /// Advances simulated time by `seconds`.

@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use quorate_core::change::{Change, Edit, Expiry, Text};
-use quorate_core::sim::ClientOperation;
+use quorate_sim::ClientOperation;
 use wasm_bindgen::prelude::*;
 
 use crate::Cluster;

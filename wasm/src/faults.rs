@@ -2,7 +2,7 @@
 
 use quorate_core::event::EventKind;
 use quorate_core::id::NodeId;
-use quorate_core::sim::{Action, LayoutChange};
+use quorate_sim::{Action, LayoutChange};
 use wasm_bindgen::prelude::*;
 
 use crate::Cluster;

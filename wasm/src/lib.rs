@@ -17,8 +17,8 @@ use std::time::Duration;
 
 use quorate_core::event::Event;
 use quorate_core::id::NodeId;
-use quorate_core::sim::{self, Action, ClientOperation, Recorded, Schedule, Setting, Step, World};
 use quorate_core::time::Time;
+use quorate_sim::{Action, ClientOperation, Recorded, Schedule, Setting, Step, World};
 use serde::Serialize;
 use wasm_bindgen::prelude::*;
 
@@ -259,7 +259,7 @@ impl Cluster {
         let RequestOptions { client, r, w, strict, informed, ttl_s } = request;
         let is_write = matches!(operation, ClientOperation::Put { .. } | ClientOperation::Change { .. });
         let ttl_s = options::ttl(ttl_s, is_write).map_err(invalid)?;
-        self.apply(sim::ConsistencyOptions { r, w, strict, informed, ttl_s }.request(client, node, operation));
+        self.apply(quorate_sim::ConsistencyOptions { r, w, strict, informed, ttl_s }.request(client, node, operation));
         let operations = self.world.view().operations;
         let newest = operations.last().ok_or_else(|| JsError::new("the operation was not started"))?;
         // Operation IDs count up from one, and no run reaches 2^32.
@@ -288,7 +288,7 @@ impl Cluster {
 #[must_use]
 pub fn hashes(first_seed: u32, count: u32) -> Vec<String> {
     let first = u64::from(first_seed);
-    (first..first + u64::from(count)).map(|seed| hexadecimal(sim::fingerprint(seed))).collect()
+    (first..first + u64::from(count)).map(|seed| hexadecimal(quorate_sim::fingerprint(seed))).collect()
 }
 
 fn hexadecimal(hash: u64) -> String {

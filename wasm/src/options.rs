@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use quorate_core::config::{Placement, Replication};
 use quorate_core::limits::TTL_S_MAX;
-use quorate_core::sim::{CrashEffect, Network, Setting};
 use quorate_core::transaction::{KeyRange, ReadConsistency, Revision, StrongQuery};
+use quorate_sim::{CrashEffect, Network, Setting};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Deserializer};
 

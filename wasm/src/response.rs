@@ -4,13 +4,13 @@ use std::time::Duration;
 
 use quorate_core::causality::{CrdtType, SiblingSet};
 use quorate_core::id::Key;
-use quorate_core::sim::{Action, Response, StrongOperation};
 use quorate_core::transaction::{
     Changed, KeyPage, Op, OpResult, Outcome, ResponsePayload, Revision, Stored, StrongKey, StrongQuery, StrongResponse,
     Transaction,
 };
 use quorate_core::value::Value;
 use quorate_core::view::value_text;
+use quorate_sim::{Action, Response, StrongOperation};
 use serde::{Deserialize, Serialize};
 use wasm_bindgen::prelude::*;
 

@@ -1,8 +1,8 @@
 //! The methods of [`Cluster`] for strong keys. Each request returns a handle for [`Cluster::wait`].
 
-use quorate_core::sim::{Action, StrongOperation};
 use quorate_core::strong::RaftMemberStatus;
 use quorate_core::transaction::{KeyRange, Op, StrongQuery};
+use quorate_sim::{Action, StrongOperation};
 use wasm_bindgen::prelude::*;
 
 use crate::Cluster;

@@ -6,15 +6,15 @@ use std::time::Duration;
 use quorate_core::event::{Event, EventId, EventKind, LossReason, MessageKind, OperationKind};
 use quorate_core::id::{ActorId, Address, Key, NodeId, Zone};
 use quorate_core::membership::State;
-use quorate_core::sim::player::{Command, Frame, Playback, Player, Update};
-use quorate_core::sim::script::{Instruction, Script};
-use quorate_core::sim::{Action, ClientOperation, CrashEffect, RequestOptions, Setting};
 use quorate_core::time::Time;
 use quorate_core::view::{
     ClusterView, ContentView, Endpoint, EntryView, HostView, KeyView, LinkView, MemberView, MessageView, NodeView,
     OperationView, OutcomeView, ProcessState, RaftMemberView, RaftRole, RebalancingView, ReplicaView, RingView,
     ServerView, StepView, TokenView, VersionView, VoteView,
 };
+use quorate_sim::player::{Command, Frame, Playback, Player, Update};
+use quorate_sim::script::{Instruction, Script};
+use quorate_sim::{Action, ClientOperation, CrashEffect, RequestOptions, Setting};
 
 use crate::model::Model;
 use crate::model::live::cluster::Cluster;

@@ -10,9 +10,9 @@ use std::time::Duration;
 
 use js_sys::{Function, Promise};
 use quorate_core::id::{Key, NodeId};
-use quorate_core::sim::player::{Command, Player, Speed};
-use quorate_core::sim::{Action, ClientOperation, ConsistencyOptions, RequestOptions, Setting};
 use quorate_core::view::{MemberView, NodeView, TokenView};
+use quorate_sim::player::{Command, Player, Speed};
+use quorate_sim::{Action, ClientOperation, ConsistencyOptions, RequestOptions, Setting};
 use quorate_web::components::inspector::{Inspector, Props as InspectorProps};
 use quorate_web::components::stage::StagePane;
 use quorate_web::model::{Model, Selection, Snapshot, StageView};

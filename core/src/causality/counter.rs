@@ -115,7 +115,7 @@ impl Counter {
     }
 
     /// Yields the name, the generation's creation time and the latest timestamp of each run that is not reset.
-    pub(crate) fn generations(&self) -> impl Iterator<Item = (Dot, WallTime, Option<Timestamp>)> {
+    pub fn generations(&self) -> impl Iterator<Item = (Dot, WallTime, Option<Timestamp>)> {
         self.0.iter().filter_map(|run| Some((run.first, run.created()?, run.latest.map(|latest| latest.timestamp))))
     }
 

@@ -211,7 +211,7 @@ impl SiblingSet {
     }
 
     /// Returns the merged state of the counter, which is reset if there is none.
-    pub(crate) fn counter(&self) -> Counter {
+    pub fn counter(&self) -> Counter {
         let mut joined = Counter::default();
         self.counters().for_each(|(_, counter)| joined.join(counter));
         joined
@@ -282,7 +282,7 @@ impl SiblingSet {
     }
 
     /// Returns the times at which a part of a key with a CRDT expires, and the rest does not.
-    pub(crate) fn partial_expiries(&self) -> BTreeSet<WallTime> {
+    pub fn partial_expiries(&self) -> BTreeSet<WallTime> {
         if !self.has_parts() || self.live.values().all(|version| version.value.expires_at().is_none()) {
             return BTreeSet::new();
         }

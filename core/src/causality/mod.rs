@@ -57,7 +57,7 @@ pub(crate) use scope::{Generation, Scope, TtlScope};
 pub use siblings::{SetLimit, SiblingSet, UpdateError, Version};
 pub use timestamp::{HybridClock, Timestamp, TimestampAhead};
 pub(crate) use token::ClientContext;
-#[cfg(feature = "sim")]
+#[cfg(feature = "inspection")]
 pub use token::decode_unverified;
 pub use token::{CONTEXT_TEXT_BYTES_MAX, ContextError, ContextSecret, decode, encode};
 pub use vector::{DotRange, VersionVector};

@@ -107,8 +107,8 @@ impl SiblingSet {
     }
 
     /// Reconstructs a set from the versions and context of a read response. For checking responses, not for storage.
-    #[cfg(feature = "sim")]
-    pub(crate) fn shown(mut known: VersionVector, versions: impl IntoIterator<Item = (Dot, Version)>) -> Self {
+    #[cfg(feature = "inspection")]
+    pub fn shown(mut known: VersionVector, versions: impl IntoIterator<Item = (Dot, Version)>) -> Self {
         let mut live = ByDot::new();
         for (dot, version) in versions {
             known.insert(dot);

@@ -186,7 +186,7 @@ pub fn decode(secret: &ContextSecret, key: &Key, text: &str) -> Result<VersionVe
 ///
 /// # Errors
 /// Returns [`ContextError`] if the text is malformed, but never [`ContextError::Forged`].
-#[cfg(feature = "sim")]
+#[cfg(feature = "inspection")]
 pub fn decode_unverified(text: &str) -> Result<VersionVector, ContextError> {
     content(split(&open(text)?)?.0).map(|context| context.versions)
 }
@@ -326,7 +326,7 @@ mod tests {
         fn tokens_round_trip(context in contexts(), name in "[a-z/ ]{1,20}") {
             let text = encode(&secret(), &key(&name), &context);
             prop_assert_eq!(decode(&secret(), &key(&name), &text), Ok(context.clone()));
-            #[cfg(feature = "sim")]
+            #[cfg(feature = "inspection")]
             prop_assert_eq!(decode_unverified(&text), Ok(context));
         }
 

@@ -30,7 +30,7 @@ pub struct Changes {
     /// The stores that have responded in the last round.
     pub(super) reached: Vec<NodeTag>,
     /// True if one of them had dropped unread rows.
-    pub(crate) has_skipped: bool,
+    pub has_skipped: bool,
 }
 
 /// Collects the changes after a cursor, as many as the limits allow. It is driven like a

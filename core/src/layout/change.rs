@@ -108,7 +108,7 @@ pub struct ChangeSet {
     pub feed_retention: Option<Duration>,
     /// The regions of the nodes that `changes` admits. A node that is not listed returns to its former region, or else
     /// joins the home region.
-    pub(crate) placements: Vec<(NodeId, Region)>,
+    pub placements: Vec<(NodeId, Region)>,
 }
 
 impl From<Vec<Change>> for ChangeSet {

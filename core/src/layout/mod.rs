@@ -49,7 +49,7 @@ pub use self::history::{History, HistoryRow, LayoutGossip, LayoutGossipDigest, M
 pub use self::paxos::{Acceptor, Ballot, PaxosMessage, PaxosPayload, Proposal, Step};
 pub use self::plan::{Move, Plan};
 pub use self::regions::RegionError;
-pub(crate) use self::regions::RegionId;
+pub use self::regions::RegionId;
 pub(crate) use self::rings::Regional;
 pub use self::rings::{Active, Rings};
 use self::terms::Terms;

@@ -14,11 +14,11 @@ use crate::sorted::SortedMap;
 
 /// The number of a region. It survives a renaming, and is never reused.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub(crate) struct RegionId(pub(crate) u16);
+pub struct RegionId(pub u16);
 
 impl RegionId {
     /// The region with which a cluster is bootstrapped.
-    pub(crate) const FIRST: Self = Self(0);
+    pub const FIRST: Self = Self(0);
 }
 
 /// The regions of a cluster that has changed them.
@@ -108,11 +108,11 @@ impl Layout {
         self.region_name(self.region_id_of(node)).filter(|_| self.is_owner(node))
     }
 
-    pub(crate) fn region_id(&self, name: &Region) -> Option<RegionId> {
+    pub fn region_id(&self, name: &Region) -> Option<RegionId> {
         self.region_terms().id(name).ok()
     }
 
-    pub(crate) fn region_name(&self, region: RegionId) -> Option<Region> {
+    pub fn region_name(&self, region: RegionId) -> Option<Region> {
         self.region_terms().names.get(&region).cloned()
     }
 
@@ -120,17 +120,17 @@ impl Layout {
         self.terms.regions().cloned().unwrap_or_default()
     }
 
-    pub(crate) fn home(&self) -> RegionId {
+    pub fn home(&self) -> RegionId {
         self.terms.regions().map_or(RegionId::FIRST, |regions| regions.home)
     }
 
-    pub(crate) fn region_ids(&self) -> impl Iterator<Item = RegionId> {
+    pub fn region_ids(&self) -> impl Iterator<Item = RegionId> {
         let regions = self.terms.regions();
         let named = regions.into_iter().flat_map(|regions| regions.names.keys().copied());
         named.chain(regions.is_none().then_some(RegionId::FIRST))
     }
 
-    pub(crate) fn has_had_several_regions(&self) -> bool {
+    pub fn has_had_several_regions(&self) -> bool {
         self.terms.regions().is_some_and(|regions| regions.next.0 > 1)
     }
 
@@ -142,13 +142,13 @@ impl Layout {
 
     /// Returns the region of an owner or a former owner, which may have been removed since. Any other node belongs to
     /// the home region.
-    pub(crate) fn region_id_of(&self, node: &NodeId) -> RegionId {
+    pub fn region_id_of(&self, node: &NodeId) -> RegionId {
         let Some(regions) = self.terms.regions() else { return RegionId::FIRST };
         let unlisted = || if self.last_store(node).is_some() { RegionId::FIRST } else { regions.home };
         regions.nodes.get(node).copied().unwrap_or_else(unlisted)
     }
 
-    pub(crate) fn roles_in(&self, region: RegionId) -> impl Iterator<Item = (&NodeId, &Role)> {
+    pub fn roles_in(&self, region: RegionId) -> impl Iterator<Item = (&NodeId, &Role)> {
         self.roles().filter(move |(node, _)| self.region_id_of(node) == region)
     }
 

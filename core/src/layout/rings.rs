@@ -52,7 +52,7 @@ impl core::fmt::Debug for Active {
 
 /// A layout with the rings of all its regions. It dereferences to that of the home region.
 #[derive(Debug)]
-pub(crate) struct Regional(Vec<(RegionId, Arc<Active>)>);
+pub struct Regional(Vec<(RegionId, Arc<Active>)>);
 
 impl Regional {
     pub(crate) fn new(layout: Layout, cluster: &ClusterConfig) -> Arc<Self> {
@@ -65,7 +65,7 @@ impl Regional {
     }
 
     /// Yields the rings, the home region's first.
-    pub(crate) fn rings(&self) -> impl DoubleEndedIterator<Item = (RegionId, &Active)> + Clone {
+    pub fn rings(&self) -> impl DoubleEndedIterator<Item = (RegionId, &Active)> + Clone {
         self.0.iter().map(|(region, active)| (*region, &**active))
     }
 
@@ -136,7 +136,7 @@ impl Rings {
     }
 
     /// Returns the view of a region.
-    pub(crate) fn in_region(&self, region: RegionId) -> Cow<'_, Self> {
+    pub fn in_region(&self, region: RegionId) -> Cow<'_, Self> {
         if region == self.region {
             return Cow::Borrowed(self);
         }
@@ -151,7 +151,7 @@ impl Rings {
     }
 
     /// Returns the view of a node's region.
-    pub(crate) fn seen_by(&self, node: &NodeId) -> Cow<'_, Self> {
+    pub fn seen_by(&self, node: &NodeId) -> Cow<'_, Self> {
         self.in_region(self.layout().region_id_of(node))
     }
 
@@ -168,7 +168,7 @@ impl Rings {
     }
 
     /// Returns the rings of all regions under a layout of this chain.
-    pub(crate) fn regional(&self, layout: &Active) -> &Regional {
+    pub fn regional(&self, layout: &Active) -> &Regional {
         let index = self.chain.partition_point(|active| active.id.version < layout.id.version);
         &self.regional[index]
     }
@@ -184,7 +184,7 @@ impl Rings {
     }
 
     /// Yields the rings under a layout of this chain, except that one itself.
-    pub(crate) fn beside<'a>(&'a self, ring: &'a Active) -> impl DoubleEndedIterator<Item = &'a Active> + Clone {
+    pub fn beside<'a>(&'a self, ring: &'a Active) -> impl DoubleEndedIterator<Item = &'a Active> + Clone {
         self.regional(ring).rings().map(|(_, active)| active).filter(move |active| !core::ptr::eq(*active, ring))
     }
 
@@ -433,7 +433,7 @@ impl Rings {
     }
 
     /// Yields the owners of a position under the newest layout, the home region's first.
-    pub(crate) fn owners_in_all_regions(&self, at: Position) -> impl Iterator<Item = &NodeId> {
+    pub fn owners_in_all_regions(&self, at: Position) -> impl Iterator<Item = &NodeId> {
         self.regional(self.newest()).rings().flat_map(move |(_, active)| active.ring.preference_list(at).primaries())
     }
 

@@ -14,7 +14,7 @@ use crate::limits;
 
 /// The part of a slice that a page covers.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Scope {
+pub enum Scope {
     /// Everything from the request's position on.
     Ring,
     /// These positions, which are sorted and distinct. The quorum must include those of the nodes that own them, unless
@@ -27,7 +27,7 @@ pub(crate) enum Scope {
 
 /// What a request reads.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Target {
+pub enum Target {
     Keys(Scope),
     /// A node's change log, in the shard that has the slice.
     Log(NodeId, LogQuery),
@@ -36,8 +36,8 @@ pub(crate) enum Target {
 /// A request of a walk to the shard of one slice: see [`crate::shard::Shard::list_sorted`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SortedRequest {
-    pub(crate) page: ListRequest,
-    pub(crate) target: Target,
+    pub page: ListRequest,
+    pub target: Target,
 }
 
 impl SortedRequest {
@@ -92,7 +92,7 @@ impl ListPage {
 
 /// The number and size of the keys that one response has read.
 #[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct ReadBudget {
+pub struct ReadBudget {
     rows: u32,
     bytes: u32,
 }

@@ -13,7 +13,7 @@ pub const LOCAL_HEALTH_WORST: u8 = 8;
 pub(super) struct Health {
     score: u8,
     /// Disables local health, as a baseline for comparisons: the score stays at 0.
-    #[cfg(any(test, feature = "sim"))]
+    #[cfg(any(test, feature = "inspection"))]
     pub(super) ignored: bool,
 }
 
@@ -24,7 +24,7 @@ impl Health {
 
     /// Records evidence that this node is slow or partitioned: `count` missed responses or refuted suspicions.
     pub(super) fn worsen(&mut self, count: u8) {
-        #[cfg(any(test, feature = "sim"))]
+        #[cfg(any(test, feature = "inspection"))]
         if self.ignored {
             return;
         }
@@ -38,7 +38,7 @@ impl Health {
 
     /// Returns whether the score is 0. Only then may this node start extra probes of silent helpers.
     pub(super) fn is_perfect(&self) -> bool {
-        #[cfg(any(test, feature = "sim"))]
+        #[cfg(any(test, feature = "inspection"))]
         if self.ignored {
             return false;
         }
@@ -52,7 +52,7 @@ impl Health {
 
     /// Returns whether a timer that fired this late indicates that the process was paused.
     pub(super) fn is_stall(&self, late: Duration, tolerance: Duration) -> bool {
-        #[cfg(any(test, feature = "sim"))]
+        #[cfg(any(test, feature = "inspection"))]
         if self.ignored {
             return false;
         }

@@ -59,8 +59,8 @@ pub use message::{
 pub use roster::Counts;
 pub use rumor::Rumor;
 pub(crate) use rumor::sends_max;
-#[cfg(feature = "sim")]
-pub(crate) use suspicion::log2_fixed;
+#[cfg(feature = "inspection")]
+pub use suspicion::log2_fixed;
 
 use crate::config::Timing;
 use crate::id::{ActorId, NodeId};
@@ -103,10 +103,10 @@ pub struct Membership {
     /// The value of [`Membership::next_wake`].
     wake: Option<Time>,
     /// A baseline for comparisons: always use the minimum suspicion timeout.
-    #[cfg(any(test, feature = "sim"))]
+    #[cfg(any(test, feature = "inspection"))]
     fixed_suspicion: bool,
     /// A baseline for comparisons: do not notify suspects directly (no buddy system).
-    #[cfg(any(test, feature = "sim"))]
+    #[cfg(any(test, feature = "inspection"))]
     silent_to_suspects: bool,
 }
 
@@ -170,16 +170,16 @@ impl Membership {
             next_dead_contact: Time::ZERO,
             next_unknown_sync: Time::ZERO,
             wake: Some(Time::ZERO),
-            #[cfg(any(test, feature = "sim"))]
+            #[cfg(any(test, feature = "inspection"))]
             fixed_suspicion: false,
-            #[cfg(any(test, feature = "sim"))]
+            #[cfg(any(test, feature = "inspection"))]
             silent_to_suspects: false,
         }
     }
 
     /// Disables Lifeguard, as a baseline for comparisons: local health is ignored, confirmations do not shorten
     /// suspicions, and suspects are not notified first.
-    #[cfg(any(test, feature = "sim"))]
+    #[cfg(any(test, feature = "inspection"))]
     #[must_use]
     pub fn without_lifeguard(mut self) -> Self {
         self.health.ignored = true;
@@ -432,7 +432,7 @@ impl Membership {
     /// Returns the current suspicion timeouts. Every other live member could confirm a suspicion.
     fn suspicion_limits(&mut self) -> Limits {
         let witnesses = self.counts().alive.saturating_sub(1);
-        #[cfg(any(test, feature = "sim"))]
+        #[cfg(any(test, feature = "inspection"))]
         let witnesses = if self.fixed_suspicion { 0 } else { witnesses };
         if !self.limits.fit(self.size(), witnesses) {
             let multiplier = self.timing.suspicion_multiplier.get();
@@ -538,7 +538,7 @@ impl Membership {
         let multiplier = self.timing.retransmit_multiplier.get();
         let mut updates = self.rumors.take(receiver, sends_max(multiplier, self.size()));
         if let Some(entry) = self.members.get(receiver).filter(|entry| entry.member.state != State::Alive) {
-            #[cfg(any(test, feature = "sim"))]
+            #[cfg(any(test, feature = "inspection"))]
             if self.silent_to_suspects && entry.member.state == State::Suspect {
                 return updates;
             }

@@ -149,7 +149,7 @@ fn nanoseconds(count: u128) -> Duration {
 
 /// Returns the binary logarithm in units of 2^-16, rounded down. The integer part is the position of the highest bit;
 /// the fraction is computed bit by bit, by repeated squaring.
-pub(crate) fn log2_fixed(number: u64) -> u64 {
+pub fn log2_fixed(number: u64) -> u64 {
     assert!(number > 0, "0 has no logarithm");
     let whole = number.ilog2();
     // The number scaled to [1, 2), in units of 2^-31.

@@ -272,7 +272,7 @@ impl Membership {
     /// Notifies each suspect that failed this node's own probe, so that it can refute. The gossip may have missed the
     /// suspect, or its refutation may have been lost.
     pub(super) fn notify_suspects(&self, out: &mut Effects) {
-        #[cfg(any(test, feature = "sim"))]
+        #[cfg(any(test, feature = "inspection"))]
         if self.silent_to_suspects {
             return;
         }

@@ -247,10 +247,10 @@ pub enum BroadcastSendError {
 
 /// A message from the control plane to its shards. Opaque to the runtime, which only delivers it.
 #[derive(Clone, Debug)]
-pub struct ShardEvent(pub(crate) ToShard);
+pub struct ShardEvent(pub ToShard);
 
 #[derive(Clone, Debug)]
-pub(crate) enum ToShard {
+pub enum ToShard {
     /// A new routing snapshot, to be used from now on.
     RoutingSnapshot(Arc<RoutingSnapshot>),
     /// This store bootstraps a cluster with this layout, so it lacks no data.
@@ -269,7 +269,7 @@ pub(crate) enum ToShard {
 pub struct NodeEvent(pub(crate) FromShard);
 
 #[derive(Clone, Debug)]
-pub(crate) enum FromShard {
+pub enum FromShard {
     /// The store durably holds everything that this node owns of a slice under this layout.
     Synced { cluster: ClusterId, actor: ActorId, slice: Slice, layout: LayoutId, objects: u64 },
     /// These slices (a bitmask) are no longer read under a layout older than this one.
@@ -319,7 +319,7 @@ pub struct RoutingSnapshot {
 
 /// The id and the secret of a cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
-pub(crate) struct Identity {
+pub struct Identity {
     pub(crate) cluster: ClusterId,
     pub(crate) secret: [u8; 32],
 }

@@ -58,7 +58,7 @@ use self::group::GroupState;
 pub use self::interface::{
     BroadcastSendError, Input, JoinError, LayoutRequest, NodeEvent, Output, RoutingSnapshot, ShardEvent, Start,
 };
-pub(crate) use self::interface::{FromShard, Identity, ToShard};
+pub use self::interface::{FromShard, Identity, ToShard};
 use self::join::Joining;
 use self::layout_requests::Wanted;
 use self::layouts::Layouts;
@@ -68,8 +68,8 @@ use self::reconciler::Reconciler;
 use self::routing::RoutingPublisher;
 pub(crate) use self::rows::Renewal;
 pub use self::rows::StartError;
-#[cfg(feature = "sim")]
-pub(crate) use self::rows::version_required_by_rows;
+#[cfg(feature = "inspection")]
+pub use self::rows::version_required_by_rows;
 use self::saved_members::SavedMembers;
 use self::seeds::Seeds;
 use self::user_events::UserEvents;

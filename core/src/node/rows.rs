@@ -16,7 +16,7 @@ use crate::membership::{INCARNATION_MAX, Member};
 use crate::rng::Rng;
 use crate::sorted::SortedMap;
 use crate::storage::{Batch, PageLimit, Space, Storage, StorageError};
-#[cfg(feature = "sim")]
+#[cfg(feature = "inspection")]
 use crate::wire;
 
 pub(super) const STORE: &[u8] = b"node/store";
@@ -200,8 +200,8 @@ pub(super) fn read<S: Storage, T: DeserializeOwned>(
 }
 
 /// Returns the cluster version that a binary must support to read the control plane's rows.
-#[cfg(feature = "sim")]
-pub(crate) fn version_required_by_rows<S: Storage>(storage: &S) -> ClusterVersion {
+#[cfg(feature = "inspection")]
+pub fn version_required_by_rows<S: Storage>(storage: &S) -> ClusterVersion {
     let layouts = read::<S, HistoryRow>(storage, LAYOUT, "node/layout").ok().flatten();
     let acceptor = read::<S, Acceptor>(storage, ACCEPTOR, "node/acceptor").ok().flatten();
     let cluster_versions =

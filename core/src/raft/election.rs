@@ -75,7 +75,7 @@ impl Raft {
     }
 
     /// Returns whether this member is in a pre-vote.
-    pub(crate) const fn is_pre_candidate(&self) -> bool {
+    pub const fn is_pre_candidate(&self) -> bool {
         matches!(self.role, Role::Candidate(Candidacy { stage: ElectionStage::Trial, .. }))
     }
 

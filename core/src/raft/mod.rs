@@ -38,7 +38,7 @@ use alloc::vec::Vec;
 use core::time::Duration;
 
 pub use self::configuration::RaftConfiguration;
-#[cfg(feature = "sim")]
+#[cfg(feature = "inspection")]
 pub(crate) use self::election::VoteRejection;
 use self::election::{Backoff, Candidacy};
 pub use self::log::{Entry, Log, Payload, Unsaved};

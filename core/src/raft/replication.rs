@@ -415,7 +415,7 @@ impl Raft {
 
     /// A fault that the simulator injects: overwrites a leader's state as if its followers had acknowledged all future
     /// heartbeats. It then serves stale reads until it sees a higher term, as naive implementations do.
-    #[cfg(feature = "sim")]
+    #[cfg(feature = "inspection")]
     pub(crate) fn forge_quorum(&mut self) {
         let Role::Leader(leadership) = &mut self.role else { return };
         leadership.check_quorum_from = Time(u64::MAX);

@@ -44,15 +44,15 @@ pub use self::report::SharedParts;
 use self::requests::{Reach, Requests};
 use self::store::Context;
 use self::store::barrier::Deferred;
-#[cfg(feature = "sim")]
-pub(crate) use self::store::hint_rows::hinted;
-#[cfg(any(test, feature = "sim"))]
-pub(crate) use self::store::key_index_rows::misindexed_key;
-#[cfg(feature = "sim")]
-pub(crate) use self::store::outbox::is_queued;
+#[cfg(feature = "inspection")]
+pub use self::store::hint_rows::hinted;
+#[cfg(any(test, feature = "inspection"))]
+pub use self::store::key_index_rows::misindexed_key;
+#[cfg(feature = "inspection")]
+pub use self::store::outbox::is_queued;
 pub use self::store::rows::seal;
-#[cfg(feature = "sim")]
-pub(crate) use self::store::rows::{load as held, object_key, placed_at, was_synced_under, watermark_of};
+#[cfg(feature = "inspection")]
+pub use self::store::rows::{load as held, object_key, placed_at, was_synced_under, watermark_of};
 use self::task::Task;
 use crate::causality::{GcWatermark, SiblingSet};
 use crate::effects::Outputs;
@@ -474,8 +474,8 @@ impl<S: Storage> Shard<S> {
     }
 
     /// Returns the wall-clock time at the last step: the last reading plus the time elapsed since.
-    #[cfg(feature = "sim")]
-    pub(crate) fn wall_now(&self) -> crate::time::WallTime {
+    #[cfg(feature = "inspection")]
+    pub fn wall_now(&self) -> crate::time::WallTime {
         self.context.wall_now()
     }
 

@@ -17,7 +17,7 @@
 //! `messages` routes peer messages to the parts. `status`, `views` and `inspection` report on them.
 
 mod context;
-#[cfg(feature = "sim")]
+#[cfg(feature = "inspection")]
 mod inspection;
 mod interface;
 mod leader;
@@ -40,12 +40,12 @@ use self::membership::Membership;
 pub(crate) use self::membership::demote;
 use self::readiness::Readiness;
 use self::recovery::Recovery;
-#[cfg(feature = "sim")]
-pub(crate) use self::replica::member_id_of;
+#[cfg(feature = "inspection")]
+pub use self::replica::member_id_of;
 use self::replica::{ApplyOutcome, Replica};
 use self::requests::{Caller, Requests};
-#[cfg(feature = "sim")]
-pub(crate) use self::state_machine::{key_of, model};
+#[cfg(feature = "inspection")]
+pub use self::state_machine::{key_of, model};
 pub use self::status::{RaftMemberStatus, StrongStatus};
 use crate::effects::Outputs;
 use crate::node::StartError;
@@ -80,7 +80,7 @@ pub struct Strong<S> {
     maintenance_due: Time,
     is_stopping: bool,
     /// The entries that the last step applied.
-    #[cfg(feature = "sim")]
+    #[cfg(feature = "inspection")]
     applied: alloc::vec::Vec<(crate::raft::LogId, crate::raft::Entry)>,
 }
 
@@ -115,7 +115,7 @@ impl<S: Storage> Strong<S> {
             readiness: Readiness::default(),
             maintenance_due: now,
             is_stopping: false,
-            #[cfg(feature = "sim")]
+            #[cfg(feature = "inspection")]
             applied: Default::default(),
         })
     }
@@ -134,7 +134,7 @@ impl<S: Storage> Strong<S> {
     /// Panics if the previous step's outputs were not drained, or if time goes backwards.
     pub fn step(&mut self, now: Time, input: Input) -> Outputs<'_, Output> {
         self.context.effects.begin(now);
-        #[cfg(feature = "sim")]
+        #[cfg(feature = "inspection")]
         self.applied.clear();
         let mut result = self.handle(input).and_then(|()| self.process_ready());
         if let Err(error @ StorageError::Corrupt(_)) = &result
@@ -277,7 +277,7 @@ impl<S: Storage> Strong<S> {
             ApplyOutcome::Idle => {}
             ApplyOutcome::Stalled => requests.pending.postpone_local(),
             ApplyOutcome::Applied { entries, results, is_removed } => {
-                #[cfg(feature = "sim")]
+                #[cfg(feature = "inspection")]
                 self.applied.extend_from_slice(&entries);
                 requests.on_applied(context, replica, &entries, results)?;
                 if is_removed && !replica.is_ready_leader() {

@@ -213,7 +213,7 @@ impl Transaction {
     }
 
     /// Returns the operations of both branches.
-    pub(crate) fn ops(&self) -> impl Iterator<Item = &Op> {
+    pub fn ops(&self) -> impl Iterator<Item = &Op> {
         self.then.iter().chain(&self.otherwise)
     }
 

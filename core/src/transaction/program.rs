@@ -43,7 +43,7 @@ pub struct Program {
 
 impl Program {
     /// Returns its keys, including the watched ones.
-    pub(crate) fn all_keys(&self) -> BTreeSet<StrongKey> {
+    pub fn all_keys(&self) -> BTreeSet<StrongKey> {
         self.keys.iter().chain(self.watched.iter().map(|watched| &watched.key)).cloned().collect()
     }
 

@@ -44,7 +44,7 @@ pub(super) const GROWN: [(&str, u32, ClusterVersion); 29] = [
 ];
 
 /// Returns the lowest cluster version that can decode a value.
-pub(crate) fn required_version(value: &impl Serialize) -> ClusterVersion {
+pub fn required_version(value: &impl Serialize) -> ClusterVersion {
     let mut gauge = Gauge(ClusterVersion::FIRST);
     value.serialize(&mut gauge).expect("messages and rows are serialisable");
     gauge.0

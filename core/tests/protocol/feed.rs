@@ -8,12 +8,12 @@ use quorate_core::change::{Change, Edit, Expiry};
 use quorate_core::config::{Repair, Replication};
 use quorate_core::feed::{Cursor, FeedError};
 use quorate_core::id::Key;
-use quorate_core::sim::{
+use quorate_core::view::OutcomeView;
+use quorate_protocol::node;
+use quorate_sim::{
     Action, ClientOperation, Consumer, ConsumerOptions, CrashEffect, DiskFault, FEED_SEEDS, FeedAction, LayoutChange,
     Mode, RequestOptions, Schedule, Setting, World,
 };
-use quorate_core::view::OutcomeView;
-use quorate_protocol::node;
 
 use crate::support::{key, request_as, run, settled, wait, wait_within};
 

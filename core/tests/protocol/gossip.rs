@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use quorate_core::sim::gossip::{Quantiles, Quiet, Setting, absence, heal, quiet, rounds_until_all, stalls, turnover};
+use quorate_sim::gossip::{Quantiles, Quiet, Setting, absence, heal, quiet, rounds_until_all, stalls, turnover};
 
 const SECOND: Duration = Duration::from_secs(1);
 

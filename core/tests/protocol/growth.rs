@@ -1,6 +1,6 @@
 //! Large clusters. `QUORATE_LARGE_SEEDS` sets the number of generated schedules.
 
-use quorate_core::sim::{Mode, Schedule, Setting, growth};
+use quorate_sim::{Mode, Schedule, Setting, growth};
 
 #[test]
 fn growth_takes_a_quadratic_number_of_messages() {

@@ -10,13 +10,13 @@ use quorate_core::event::{Event, EventKind, MessageKind};
 use quorate_core::id::{Key, NodeId};
 use quorate_core::membership::State;
 use quorate_core::planted::PlantedBug;
-use quorate_core::sim::{
-    Action, ClientOperation, CrashEffect, DiskFault, LayoutChange, MessageFault, Mode, Network, RequestOptions,
-    Schedule, Setting, Step, World, node_name,
-};
 use quorate_core::time::Time;
 use quorate_core::view::{NodeView, OutcomeView, ProcessState};
 use quorate_protocol::node;
+use quorate_sim::{
+    Action, ClientOperation, CrashEffect, DiskFault, LayoutChange, MessageFault, Mode, Network, RequestOptions,
+    Schedule, Setting, Step, World, node_name,
+};
 
 use crate::support::{blind_put, poll, request, settled};
 

@@ -4,7 +4,7 @@ use std::{env, thread};
 
 use quorate_core::config::Config;
 use quorate_core::planted::PlantedBug;
-use quorate_core::sim::model;
+use quorate_sim::model;
 
 #[test]
 fn every_short_history_reads_as_in_the_model() {

@@ -8,9 +8,9 @@ use quorate_core::hash::Position;
 use quorate_core::id::{Key, NodeId};
 use quorate_core::outage::Availability;
 use quorate_core::shard::Request;
-use quorate_core::sim::{Action, CrashEffect, Setting, World, node_name};
 use quorate_core::value::Value;
 use quorate_core::view::ProcessState;
+use quorate_sim::{Action, CrashEffect, Setting, World, node_name};
 
 use super::support::wait;
 

@@ -2,7 +2,7 @@
 
 use std::num::{NonZeroU8, NonZeroU16};
 
-use quorate_core::sim::{PartitionsRow, TokensRow};
+use quorate_sim::{PartitionsRow, TokensRow};
 
 const THREE: NonZeroU8 = NonZeroU8::new(3).expect("above zero");
 

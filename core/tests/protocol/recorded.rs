@@ -10,8 +10,8 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use quorate_core::planted::{PlantedBug, RegionBug};
-use quorate_core::sim::{Invariant, Mode, Recorded, Schedule};
 use quorate_protocol::schedules;
+use quorate_sim::{Invariant, Mode, Recorded, Schedule};
 use serde_json::json;
 
 /// A change to the protocol shifts the simulator's random draws, so a planted bug's steps get this many timings.

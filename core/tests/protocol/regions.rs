@@ -8,12 +8,12 @@ use quorate_core::event::EventKind;
 use quorate_core::id::{Key, NodeId, Region};
 use quorate_core::layout::{Layout, RegionChange};
 use quorate_core::planted::RegionBug;
-use quorate_core::sim::{
+use quorate_core::view::OutcomeView;
+use quorate_protocol::node;
+use quorate_sim::{
     ALL_REGIONS_CLIENT, Action, ClientOperation, CrashEffect, DiskFault, LayoutChange, Mode, Network, REGION_SEEDS,
     RegionAction, RequestOptions, Schedule, Setting, StrongOperation, World,
 };
-use quorate_core::view::OutcomeView;
-use quorate_protocol::node;
 
 use crate::support::{blind_put, key, request_as, run, send, settled, wait};
 

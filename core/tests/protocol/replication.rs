@@ -5,9 +5,9 @@ use std::time::Duration;
 use quorate_core::config::{Repair, Replication};
 use quorate_core::event::EventKind;
 use quorate_core::id::{Key, NodeId};
-use quorate_core::sim::{Action, ClientOperation, CrashEffect, DiskFault, LayoutChange, Setting, World, node_name};
 use quorate_core::view::OutcomeView;
 use quorate_protocol::node;
+use quorate_sim::{Action, ClientOperation, CrashEffect, DiskFault, LayoutChange, Setting, World, node_name};
 
 use crate::support::{blind_put, key, request, run, settled, wait};
 

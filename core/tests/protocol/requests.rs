@@ -6,9 +6,9 @@ use std::time::Duration;
 use quorate_core::config::{Repair, Strategies, Strategy};
 use quorate_core::id::{Key, RequestKey};
 use quorate_core::shard::{Operation, Request, Success};
-use quorate_core::sim::{Action, CrashEffect, Setting, World};
 use quorate_core::value::Value;
 use quorate_protocol::node;
+use quorate_sim::{Action, CrashEffect, Setting, World};
 
 fn world(repair: Repair) -> World {
     let mut world = World::new(&Setting { nodes: 3, repair, ..Setting::default() });

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use quorate_core::id::NodeId;
-use quorate_core::sim::{Action, Bandwidth, CrashEffect, Setting, StrongOperation, World, node_name};
+use quorate_sim::{Action, Bandwidth, CrashEffect, Setting, StrongOperation, World, node_name};
 
 fn becomes_ready(world: &mut World, node: &NodeId) -> bool {
     (0..6_000).any(|_| {

@@ -1,6 +1,6 @@
 //! Bulk transfers over links of limited bandwidth.
 
-use quorate_core::sim::slow_links::{Scenario, Transfer};
+use quorate_sim::slow_links::{Scenario, Transfer};
 
 fn check(scenarios: impl IntoIterator<Item = Scenario>) {
     let check = |one: Scenario| one.check().inspect(|cost| println!("{cost:?} for {one:?}")).err();

@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use quorate_core::planted::PlantedBug;
-use quorate_core::sim::soak::{Sample, Soak};
-use quorate_core::sim::{CoverageMark, Fault, Setting};
+use quorate_sim::soak::{Sample, Soak};
+use quorate_sim::{CoverageMark, Fault, Setting};
 
 #[test]
 fn a_short_run_restarts_nodes_prunes_its_history_and_violates_nothing() {

@@ -8,12 +8,12 @@ use quorate_core::id::NodeId;
 use quorate_core::listing::{KeyRange, ListError};
 use quorate_core::rng::Rng;
 use quorate_core::salvage::KEY_INDEX_ROWS;
-use quorate_core::sim::{
-    Action, ClientOperation, CrashEffect, LayoutChange, RequestOptions, Response, Setting, World, node_name,
-};
 use quorate_core::storage::Space;
 use quorate_core::view::OutcomeView;
 use quorate_protocol::node;
+use quorate_sim::{
+    Action, ClientOperation, CrashEffect, LayoutChange, RequestOptions, Response, Setting, World, node_name,
+};
 
 use crate::support::{blind_put, key, poll, request, run, settled, wait};
 use crate::versions::install;

@@ -12,11 +12,11 @@ use quorate_core::membership::{ChangeKind, Member, MemberUpdate, MembershipMessa
 use quorate_core::message::{Envelope, Message, NodeMessage};
 use quorate_core::node::{Input, LayoutRequest, Node, Output};
 use quorate_core::rng::Rng;
-use quorate_core::sim::{Action, ClientOperation, CrashEffect, DiskFault, Invariant, LayoutChange, Setting, World};
 use quorate_core::storage::{MemoryStore, Seq};
 use quorate_core::time::Time;
 use quorate_core::view::{OutcomeView, ProcessState};
 use quorate_protocol::node;
+use quorate_sim::{Action, ClientOperation, CrashEffect, DiskFault, Invariant, LayoutChange, Setting, World};
 
 use crate::nodes::{Nodes, SECONDS, name_of, start};
 use crate::strong;

@@ -5,11 +5,11 @@ mod disks;
 use std::mem;
 use std::time::Duration;
 
-use quorate_core::sim::{Action, CrashEffect, DiskFault, LayoutChange, Setting, StrongOperation, World};
 use quorate_core::strong::StrongStatus;
 use quorate_core::time::Time;
 use quorate_core::view::{OutcomeView, RaftMemberView, RaftRole};
 use quorate_protocol::node;
+use quorate_sim::{Action, CrashEffect, DiskFault, LayoutChange, Setting, StrongOperation, World};
 
 use crate::support::{settled, wait};
 use crate::versions::install;

@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use quorate_core::id::{Key, NodeId};
-use quorate_core::sim::{Action, ClientOperation, RequestOptions, Setting, World};
 use quorate_core::view::OutcomeView;
+use quorate_sim::{Action, ClientOperation, RequestOptions, Setting, World};
 
 pub(crate) fn key(name: &str) -> Key {
     Key::new(name).expect("a valid key")

@@ -6,9 +6,9 @@ use std::time::Duration;
 use quorate_core::config::Repair;
 use quorate_core::event::EventKind;
 use quorate_core::id::NodeId;
-use quorate_core::sim::{Action, ClientOperation, CrashEffect, RequestOptions, Setting, World, node_name};
 use quorate_core::view::OutcomeView;
 use quorate_protocol::node;
+use quorate_sim::{Action, ClientOperation, CrashEffect, RequestOptions, Setting, World, node_name};
 
 use crate::nodes::SECONDS;
 use crate::support::{blind_put, key, request_as, run, send, wait_within};

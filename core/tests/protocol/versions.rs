@@ -5,8 +5,8 @@ use std::time::Duration;
 use quorate_core::cluster_version::ClusterVersion;
 use quorate_core::config::Strategy;
 use quorate_core::id::{Key, NodeId};
-use quorate_core::sim::{Action, ClientOperation, CrashEffect, LayoutChange, Setting, World, node_name};
 use quorate_core::view::OutcomeView;
+use quorate_sim::{Action, ClientOperation, CrashEffect, LayoutChange, Setting, World, node_name};
 
 use crate::support::{send, settled, wait};
 

@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
-use quorate_core::sim::{Action, CrashEffect, LayoutChange, Setting, StrongOperation, World};
 use quorate_core::view::OutcomeView;
 use quorate_protocol::node;
+use quorate_sim::{Action, CrashEffect, LayoutChange, Setting, StrongOperation, World};
 
 use crate::strong::{found, has_vote, retry_for, retry_until_ok, status, submit, wait_for_member};
 

@@ -4,12 +4,12 @@ use std::thread;
 use std::time::Duration;
 
 use quorate_core::membership::State;
-use quorate_core::sim::{
+use quorate_core::view::OutcomeView;
+use quorate_protocol::node;
+use quorate_sim::{
     Action, ClientOperation, CrashEffect, Fault, Mode, RAFT_SETTINGS_SEEDS, SLOW_READ_SEEDS, Schedule, Setting, Tally,
     World, fingerprint, node_name,
 };
-use quorate_core::view::OutcomeView;
-use quorate_protocol::node;
 
 use crate::support::{key, request_as, wait_within};
 

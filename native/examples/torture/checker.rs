@@ -10,9 +10,9 @@ use std::collections::BTreeMap;
 
 use quorate_core::causality::{Dot, DotRange, VersionVector, decode_unverified};
 use quorate_core::id::{ActorId, Key};
-use quorate_core::sim::{History, Seen, Violation, Write};
 use quorate_core::time::Time;
 use quorate_core::value::Value;
+use quorate_sim::{History, Seen, Violation, Write};
 
 use crate::history::{Action, Operation, Outcome};
 

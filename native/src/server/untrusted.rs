@@ -14,10 +14,10 @@ use quorate_core::message::{Envelope, Message};
 use quorate_core::node::{self, Node};
 use quorate_core::rng::Rng;
 use quorate_core::shard::{self, Request, Shard};
-use quorate_core::sim::pair::Pair;
 use quorate_core::storage::{Batch, MemoryStore, Space, Storage as _};
 use quorate_core::strong::{self, Strong};
 use quorate_core::time::{Time, WallTime};
+use quorate_sim::pair::Pair;
 
 use crate::server::{http, peer, redis};
 

@@ -2,7 +2,7 @@
 
 mod simulator;
 
-use quorate_core::sim::Setting;
+use quorate_sim::Setting;
 use quorate_web::model::pacing::Pacer as Simulator;
 
 fn main() {

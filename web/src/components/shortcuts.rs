@@ -1,6 +1,6 @@
 //! The key bindings and the focus in which they apply. Pure. The ring and the scrubber handle their own arrow keys.
 
-use quorate_core::sim::player::Condition;
+use quorate_sim::player::Condition;
 
 use super::panes::Pane;
 use crate::model::StageView;

@@ -7,8 +7,8 @@ use std::time::Duration;
 use gloo::events::EventListener;
 use gloo::timers::callback::{Interval, Timeout};
 use quorate_core::id::Key;
-use quorate_core::sim::player::Update;
 use quorate_core::view::{LiveMessage, WatchView};
+use quorate_sim::player::Update;
 use yew::prelude::*;
 
 use super::banner;

@@ -3,8 +3,8 @@
 
 use std::time::Duration;
 
-use quorate_core::sim::player::Speed;
 use quorate_core::time::Time;
+use quorate_sim::player::Speed;
 
 use super::Selection;
 use super::filter::Filter;

@@ -3,8 +3,8 @@
 
 use std::time::Duration;
 
-use quorate_core::sim::player::Playback;
 use quorate_core::time::Time;
+use quorate_sim::player::Playback;
 
 /// Maximum real time to extrapolate. After that the display waits for the next update.
 const LEAD_MAX_MS: f64 = 100.0;
@@ -55,7 +55,7 @@ impl Clock {
 mod tests {
     use super::*;
     use proptest::prelude::*;
-    use quorate_core::sim::player::Speed;
+    use quorate_sim::player::Speed;
 
     fn playback(now_us: u64, playing: bool) -> Playback {
         Playback { run: 1, now: Time(now_us * 1_000), playing, speed: Speed::Hundredth, ..Playback::default() }

@@ -4,8 +4,8 @@
 use std::time::Duration;
 
 use quorate_core::id::NodeId;
-use quorate_core::sim::lesson::{LessonTool, forbidden};
-use quorate_core::sim::{Action, CrashEffect, DiskFault, LayoutChange, node_name};
+use quorate_sim::lesson::{LessonTool, forbidden};
+use quorate_sim::{Action, CrashEffect, DiskFault, LayoutChange, node_name};
 
 use crate::model::faults::link;
 

@@ -6,9 +6,9 @@ use std::time::Duration;
 use std::collections::BTreeSet;
 
 use quorate_core::id::NodeId;
-use quorate_core::sim::Action;
 use quorate_core::time::Time;
 use quorate_core::view::{ClusterView, HostView, LinkView, NodeView, ProcessState};
+use quorate_sim::Action;
 
 use crate::text::format;
 

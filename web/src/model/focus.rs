@@ -4,9 +4,9 @@ use std::collections::BTreeSet;
 
 use quorate_core::event::MessageKind;
 use quorate_core::id::NodeId;
-use quorate_core::sim::Action;
-use quorate_core::sim::lesson::{self, LessonTool, Traffic};
 use quorate_core::time::Time;
+use quorate_sim::Action;
+use quorate_sim::lesson::{self, LessonTool, Traffic};
 
 use super::annotations::Annotations;
 use super::traffic;

@@ -1,8 +1,8 @@
 //! What the drawings need to know of a region.
 
 use quorate_core::id::NodeId;
-use quorate_core::sim::World;
 use quorate_core::view::{ClusterView, KeyView, RegionView};
+use quorate_sim::World;
 use serde::{Deserialize, Serialize};
 
 /// A region. Of a real cluster's, only the name and the nodes are known.

@@ -6,8 +6,8 @@ use quorate_core::event::MessageKind;
 use quorate_core::id::{Key, NodeId, Region};
 use quorate_core::layout::RegionChange;
 use quorate_core::limits::REGIONS_MAX;
-use quorate_core::sim::{Action, LayoutChange, RegionAction, Schedule, World};
 use quorate_core::view::{Endpoint, KeyView, LinkView, RingView};
+use quorate_sim::{Action, LayoutChange, RegionAction, Schedule, World};
 
 pub(crate) use super::region_state::{RegionState, has_several};
 use super::trace::Arrow;

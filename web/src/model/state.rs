@@ -9,13 +9,13 @@ use quorate_core::causality::Dot;
 use quorate_core::config::Replication;
 use quorate_core::event::Event;
 use quorate_core::id::{Key, NodeId};
-use quorate_core::sim::player::{Beside, Frame, Playback, Record, Update};
-use quorate_core::sim::{
-    Action, ClientOperation, ConsistencyOptions, DiskFault, Distribution, Finding, KeyOnDisk, Setting, Violation,
-};
 use quorate_core::time::Time;
 use quorate_core::view::{ClusterView, KeyView, NodeView, OPERATIONS_MAX, OperationView, ProcessState};
 use quorate_core::view::{TreePair, TreePairView};
+use quorate_sim::player::{Beside, Frame, Playback, Record, Update};
+use quorate_sim::{
+    Action, ClientOperation, ConsistencyOptions, DiskFault, Distribution, Finding, KeyOnDisk, Setting, Violation,
+};
 
 use super::camera::{Camera, Change};
 use super::membership::{SeenState, StateMatrix};

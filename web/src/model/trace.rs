@@ -5,9 +5,9 @@ use std::collections::{HashMap, VecDeque};
 
 use quorate_core::event::{Event, EventId, EventKind, LossReason, MessageKind};
 use quorate_core::id::{Key, NodeId};
-use quorate_core::sim::player::Frame;
 use quorate_core::time::Time;
 use quorate_core::view::{ClusterView, Endpoint, LinkView, MessageView, OperationView};
+use quorate_sim::player::Frame;
 use serde::{Deserialize, Serialize};
 
 use crate::model::clients::ANONYMOUS_CLIENT;

@@ -1,7 +1,7 @@
 //! Classifies messages and events by `Traffic`, the kinds that a lesson can show or hide.
 
 use quorate_core::event::{EventKind, MessageKind};
-use quorate_core::sim::lesson::Traffic;
+use quorate_sim::lesson::Traffic;
 
 use super::StageView;
 use super::filter::Family;

@@ -1,8 +1,8 @@
 //! `Msg`, by which panels report user actions to the app, and the parts of the UI that it refers to.
 
-use quorate_core::sim::player::Speed;
-use quorate_core::sim::{ConsistencyOptions, Setting, Workload};
 use quorate_core::time::Time;
+use quorate_sim::player::Speed;
+use quorate_sim::{ConsistencyOptions, Setting, Workload};
 use yew::{Callback, Html};
 
 use crate::components::menu;

@@ -1,9 +1,9 @@
 //! Recovery after the simulator has crashed. Its Worker no longer responds, but the UI has enough state to save the
 //! run, so that it can be replayed with better diagnostics. Pure.
 
-use quorate_core::sim::player::Run;
-use quorate_core::sim::{Action, Schedule, Step};
 use quorate_core::time::Time;
+use quorate_sim::player::Run;
+use quorate_sim::{Action, Schedule, Step};
 
 use crate::model::Model;
 use crate::text::{describe, format};
@@ -36,7 +36,7 @@ mod tests {
     use super::*;
     use crate::fixture::{cluster, event, key};
     use quorate_core::event::EventKind;
-    use quorate_core::sim::player::{Record, Update};
+    use quorate_sim::player::{Record, Update};
 
     #[test]
     fn a_crashed_simulation_is_described_and_can_be_replayed() {

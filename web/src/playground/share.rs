@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
-use quorate_core::sim::{Action, Mode, Recorded, Schedule, Setting, Step};
 use quorate_core::time::Time;
+use quorate_sim::{Action, Mode, Recorded, Schedule, Setting, Step};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
@@ -208,7 +208,7 @@ mod tests {
     use crate::model::faults;
     use proptest::prelude::*;
     use quorate_core::config::Replication;
-    use quorate_core::sim::CrashEffect;
+    use quorate_sim::CrashEffect;
 
     fn shared(setting: Setting, steps: Vec<Step>) -> Shared {
         let moment = steps.last().map_or(Time::ZERO, |step| step.at + Duration::from_millis(340));

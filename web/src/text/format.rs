@@ -5,10 +5,10 @@ use std::time::Duration;
 
 use quorate_core::config::Replication;
 use quorate_core::event::OperationKind;
-use quorate_core::sim::player::BranchView;
-use quorate_core::sim::player::{Condition, Speed};
 use quorate_core::time::Time;
 use quorate_core::view::{AbsenceView, OperationView, VersionView};
+use quorate_sim::player::BranchView;
+use quorate_sim::player::{Condition, Speed};
 
 /// Times from here on are wall-clock times, in nanoseconds since the Unix epoch. No simulation runs for years.
 const WALL_CLOCK_MIN: Time = Time(1_000_000_000_000_000_000);

@@ -5,8 +5,8 @@ use std::collections::BTreeSet;
 use quorate_core::event::{Event, EventKind, MessageKind, OperationKind};
 use quorate_core::id::{NodeId, Region};
 use quorate_core::membership::{ChangeCause, ChangeKind, State};
-use quorate_core::sim::{Action, CrashEffect, Step, World};
 use quorate_core::view::{ClusterView, NodeView, OperationView, OutcomeView, ProcessState};
+use quorate_sim::{Action, CrashEffect, Step, World};
 
 use crate::text::{describe, format, story};
 

@@ -3,9 +3,9 @@
 use std::time::Duration;
 
 use quorate_core::event::Event;
-use quorate_core::sim::player::Update;
-use quorate_core::sim::script::Instruction;
-use quorate_core::sim::{Action, CrashEffect};
+use quorate_sim::player::Update;
+use quorate_sim::script::Instruction;
+use quorate_sim::{Action, CrashEffect};
 
 use crate::fixture::{Fixture, node};
 use crate::model::Model;

@@ -1,8 +1,8 @@
 //! What all drawings have in common, on a simulated cluster: everything can be touched, and every fault is visible.
 
-use quorate_core::sim::player::Command;
-use quorate_core::sim::script::Instruction;
-use quorate_core::sim::{Action, ClientOperation, Setting};
+use quorate_sim::player::Command;
+use quorate_sim::script::Instruction;
+use quorate_sim::{Action, ClientOperation, Setting};
 
 use super::common::drawing::Size;
 use super::common::sheet::{Sheet, Spot};

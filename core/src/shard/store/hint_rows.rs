@@ -15,7 +15,7 @@ use crate::limits;
 use crate::node::StartError;
 use crate::ring::PreferenceList;
 use crate::sorted::{SortedMap, SortedSet};
-#[cfg(feature = "sim")]
+#[cfg(feature = "inspection")]
 use crate::storage::MemoryStore;
 use crate::storage::{PageLimit, Space, Storage, StorageError};
 
@@ -163,8 +163,8 @@ pub(in crate::shard) fn read_place(place: &[u8]) -> Result<(NodeId, Key), Storag
 }
 
 /// Yields the hinted sets that a store holds for a key, each with its owner. Only the simulator uses them.
-#[cfg(feature = "sim")]
-pub(crate) fn hinted(memory: &MemoryStore, key: &Key) -> impl Iterator<Item = (NodeId, SiblingSet)> {
+#[cfg(feature = "inspection")]
+pub fn hinted(memory: &MemoryStore, key: &Key) -> impl Iterator<Item = (NodeId, SiblingSet)> {
     let object = rows::object_key(key);
     let about = memory.rows(Space::Hints).filter(move |(place, _)| place.ends_with(&object));
     about.filter_map(|(place, row)| Some((read_place(place).ok()?.0, read_row(place, row).ok()?.set)))

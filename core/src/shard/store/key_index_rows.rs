@@ -58,8 +58,8 @@ pub(super) fn mark_key(slice: Slice) -> Vec<u8> {
 }
 
 /// Returns a key that has an object or an index row, but not both. It ignores corruption, which would fail a scan.
-#[cfg(any(test, feature = "sim"))]
-pub(crate) fn misindexed_key(store: &crate::storage::MemoryStore) -> Option<Key> {
+#[cfg(any(test, feature = "inspection"))]
+pub fn misindexed_key(store: &crate::storage::MemoryStore) -> Option<Key> {
     use alloc::collections::BTreeSet;
 
     let objects = store.rows(Space::Objects).filter_map(|(place, _)| super::rows::placed_at(place));

@@ -30,7 +30,7 @@ fn end_of(region: RegionId) -> Vec<u8> {
 }
 
 /// Returns true if a key has a row for a region. An unreadable row counts as missing, so that the next write replaces it.
-pub(crate) fn is_queued(storage: &impl Storage, region: RegionId, key: &Key) -> bool {
+pub fn is_queued(storage: &impl Storage, region: RegionId, key: &Key) -> bool {
     matches!(rows::with_object_key(key, |place| storage.get(Space::Meta, &row_key(region, place))), Ok(Some(_)))
 }
 

@@ -12,7 +12,7 @@ use bytes::Bytes;
 use xxhash_rust::xxh64::xxh64;
 
 use super::marks::{Marks, SyncMark};
-#[cfg(feature = "sim")]
+#[cfg(feature = "inspection")]
 use crate::causality::GcWatermark;
 use crate::causality::{Content, Issuer, SiblingSet};
 use crate::hash::{Position, Slice, StableHasher};
@@ -77,8 +77,8 @@ pub(in crate::shard) fn read_synced<S: Storage>(
 }
 
 /// Returns true if the store's sync mark covers a layout version, so that it held all of its node's data in the slice.
-#[cfg(feature = "sim")]
-pub(crate) fn was_synced_under<S: Storage>(storage: &S, actor: ActorId, slice: Slice, version: u64) -> bool {
+#[cfg(feature = "inspection")]
+pub fn was_synced_under<S: Storage>(storage: &S, actor: ActorId, slice: Slice, version: u64) -> bool {
     let whole = read_synced(storage, slice, actor).ok().flatten();
     whole.is_some_and(|whole| whole.spans(version))
 }
@@ -93,8 +93,8 @@ pub(in crate::shard) fn marks_key(slice: Slice) -> Vec<u8> {
 }
 
 /// Reads the GC watermark of a slice, which is empty if none has been agreed.
-#[cfg(feature = "sim")]
-pub(crate) fn watermark_of<S: Storage>(storage: &S, slice: Slice) -> GcWatermark {
+#[cfg(feature = "inspection")]
+pub fn watermark_of<S: Storage>(storage: &S, slice: Slice) -> GcWatermark {
     let row = storage.get(Space::Meta, &marks_key(slice)).ok().flatten();
     row.and_then(|row| postcard::from_bytes::<Marks>(&row).ok()).map(|marks| marks.watermark).unwrap_or_default()
 }
@@ -201,7 +201,7 @@ pub(in crate::shard) fn mark_deleted(batch: &mut Batch, key: &Key, deleted: bool
 }
 
 /// Returns the storage key of an object.
-pub(crate) fn object_key(key: &Key) -> Bytes {
+pub fn object_key(key: &Key) -> Bytes {
     row_key_at(Position::of(key), key)
 }
 
@@ -225,7 +225,7 @@ pub(in crate::shard) fn row_key_range(range: PositionRange) -> (Vec<u8>, Option<
 }
 
 /// Parses the position and key from an object's storage key.
-pub(crate) fn placed_at(place: &[u8]) -> Option<(Position, Key)> {
+pub fn placed_at(place: &[u8]) -> Option<(Position, Key)> {
     let (at, key) = place.split_first_chunk::<8>()?;
     let key = Key::new(core::str::from_utf8(key).ok()?).ok()?;
     Some((Position(u64::from_be_bytes(*at)), key))
@@ -279,7 +279,7 @@ pub(in crate::shard) fn merge(held: &mut SiblingSet, set: &SiblingSet) -> Result
     held.merge(set).map_err(|error| StorageError::Corrupt(format!("{error}")))
 }
 
-pub(crate) fn load<S: Storage>(storage: &S, key: &Key) -> Result<SiblingSet, StorageError> {
+pub fn load<S: Storage>(storage: &S, key: &Key) -> Result<SiblingSet, StorageError> {
     with_object_key(key, |place| match storage.get(Space::Objects, place)? {
         Some(row) => decode(place, &row),
         None => Ok(SiblingSet::default()),

@@ -38,8 +38,8 @@ pub(in crate::strong) fn read_row<S: Storage>(storage: &S) -> Result<MemberRow, 
 }
 
 /// Returns the store's Raft member id, if it is a member.
-#[cfg(feature = "sim")]
-pub(crate) fn member_id_of<S: Storage>(storage: &S) -> Option<RaftMemberId> {
+#[cfg(feature = "inspection")]
+pub fn member_id_of<S: Storage>(storage: &S) -> Option<RaftMemberId> {
     read_row(storage).ok()?.member_id
 }
 

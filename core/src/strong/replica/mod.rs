@@ -26,8 +26,8 @@ use alloc::collections::VecDeque;
 pub(super) use self::apply::ApplyOutcome;
 use self::clock::Clock;
 pub(super) use self::log_rows::{LOG, LOG_END, LogRows, log_key};
-#[cfg(feature = "sim")]
-pub(crate) use self::metadata::member_id_of;
+#[cfg(feature = "inspection")]
+pub use self::metadata::member_id_of;
 use self::metadata::vote_key;
 pub(super) use self::metadata::{MEMBER_KEY, MemberRow, read_generation, read_row, save_row};
 use self::prefetch::EntryRows;

@@ -78,7 +78,7 @@ pub(in crate::strong) enum Applied {
 
 /// Returns the strong key that a message changes, if any. The web UI uses it to distinguish the message from
 /// heartbeats.
-pub(crate) fn key_of(message: &Message) -> Option<Key> {
+pub fn key_of(message: &Message) -> Option<Key> {
     let Message::Strong(message) = message else { return None };
     let StrongMessage::Raft { message: raft::Message::AppendEntries(append), .. } = &**message else { return None };
     let command = append.entries.iter().find_map(Entry::command)?;

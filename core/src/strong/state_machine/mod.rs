@@ -25,8 +25,8 @@ mod expiry;
 mod history;
 mod idempotency;
 mod idempotency_cache;
-#[cfg(any(test, feature = "sim"))]
-pub(crate) mod model;
+#[cfg(any(test, feature = "inspection"))]
+pub mod model;
 mod prefetch;
 mod revision;
 mod rows;
@@ -38,7 +38,7 @@ mod write_buffer;
 
 pub(super) use self::changes::Events;
 pub(super) use self::codec::{corrupt_row, decode, encode, if_readable, is_corrupt_row};
-pub(crate) use self::command::key_of;
+pub use self::command::key_of;
 pub(super) use self::command::{Action, Applied, Command, ProgramReply};
 pub(super) use self::expiry::{ExpiryBatch, position_after};
 pub(super) use self::idempotency::fingerprint;

@@ -15,21 +15,21 @@ use crate::transaction::{
 use crate::value::Value;
 
 /// All keys at one revision.
-pub(crate) type Keys = BTreeMap<StrongKey, Stored>;
+pub type Keys = BTreeMap<StrongKey, Stored>;
 
 /// All maps so far, by revision.
 #[derive(Clone, Debug)]
-pub(crate) struct Model {
-    pub(crate) maps: BTreeMap<Revision, Keys>,
+pub struct Model {
+    pub maps: BTreeMap<Revision, Keys>,
     /// The time of each revision that was made under the rules of `ClusterVersion::STRONG_BOUNDS`.
     made_ms: BTreeMap<Revision, u64>,
     is_bounded: bool,
-    pub(crate) clock_ms: u64,
-    pub(crate) compaction_revision: Revision,
-    pub(crate) names: BTreeMap<u128, (u64, Result<Outcome, TransactionError>)>,
+    pub clock_ms: u64,
+    pub compaction_revision: Revision,
+    pub names: BTreeMap<u128, (u64, Result<Outcome, TransactionError>)>,
     fingerprints: BTreeMap<u128, Option<u64>>,
     /// The keys that programs created and deleted within one revision.
-    pub(crate) transient: BTreeSet<(Revision, StrongKey)>,
+    pub transient: BTreeSet<(Revision, StrongKey)>,
 }
 
 impl Default for Model {
@@ -45,37 +45,37 @@ fn is_due(stored: &Stored, clock_ms: u64) -> bool {
 }
 
 impl Model {
-    pub(crate) fn now(&self) -> &Keys {
+    pub fn now(&self) -> &Keys {
         &self.maps[&self.revision()]
     }
 
     /// Returns the keys stored at a revision, including expired ones that await removal.
-    pub(crate) fn at(&self, revision: Revision) -> Option<&Keys> {
+    pub fn at(&self, revision: Revision) -> Option<&Keys> {
         self.maps.get(&revision)
     }
 
     /// Returns the keys that reads see at a revision.
-    #[cfg(feature = "sim")]
-    pub(crate) fn visible(&self, revision: Revision) -> Option<Keys> {
+    #[cfg(feature = "inspection")]
+    pub fn visible(&self, revision: Revision) -> Option<Keys> {
         let mut keys = self.at(revision)?.clone();
         keys.retain(|_, stored| self.made_ms.get(&revision).is_none_or(|made_ms| !is_due(stored, *made_ms)));
         Some(keys)
     }
 
     /// Returns whether a revision changes a key because it has expired.
-    #[cfg(feature = "sim")]
-    pub(crate) fn expires(&self, key: &StrongKey, revision: Revision) -> bool {
+    #[cfg(feature = "inspection")]
+    pub fn expires(&self, key: &StrongKey, revision: Revision) -> bool {
         let before = self.maps.range(..revision).next_back().and_then(|(_, keys)| keys.get(key));
         before.zip(self.made_ms.get(&revision)).is_some_and(|(stored, made_ms)| is_due(stored, *made_ms))
     }
 
     /// Returns the time since a revision was made, if known.
-    #[cfg(feature = "sim")]
-    pub(crate) fn age_ms(&self, revision: Revision) -> Option<u64> {
+    #[cfg(feature = "inspection")]
+    pub fn age_ms(&self, revision: Revision) -> Option<u64> {
         self.made_ms.get(&revision).map(|made_ms| self.clock_ms.saturating_sub(*made_ms))
     }
 
-    pub(crate) fn revision(&self) -> Revision {
+    pub fn revision(&self) -> Revision {
         *self.maps.last_key_value().expect("revision 0 is always present").0
     }
 
@@ -87,8 +87,8 @@ impl Model {
     }
 
     /// Applies a log entry. If it takes effect for programs, returns the keys before it and the programs' replies.
-    #[cfg(feature = "sim")]
-    pub(crate) fn apply_entry(&mut self, entry: &crate::raft::Entry) -> Option<(Keys, Vec<bytes::Bytes>)> {
+    #[cfg(feature = "inspection")]
+    pub fn apply_entry(&mut self, entry: &crate::raft::Entry) -> Option<(Keys, Vec<bytes::Bytes>)> {
         let command: Command = super::codec::decode(entry.command()?).expect("leaders write commands");
         let Action::Effects { replies, .. } = &command.action else {
             self.apply(&command);
@@ -215,7 +215,7 @@ impl Model {
         Ok(())
     }
 
-    pub(crate) fn execute(&mut self, transaction: &Transaction) -> Result<Outcome, TransactionError> {
+    pub fn execute(&mut self, transaction: &Transaction) -> Result<Outcome, TransactionError> {
         let mut keys = self.now().clone();
         let succeeded = transaction.conditions.iter().all(|condition| holds(condition, keys.get(&condition.key)));
         let revision = self.revision().next();
@@ -267,7 +267,7 @@ impl Model {
     }
 }
 
-pub(crate) fn holds(Condition { test, .. }: &Condition, stored: Option<&Stored>) -> bool {
+pub fn holds(Condition { test, .. }: &Condition, stored: Option<&Stored>) -> bool {
     match (test, stored) {
         (Compare::Exists(exists), stored) => *exists == stored.is_some(),
         (Compare::Revision(revision), Some(stored)) => stored.revision == *revision,

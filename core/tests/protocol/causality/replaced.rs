@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use quorate_core::event::EventKind;
 use quorate_core::limits;
-use quorate_core::sim::{Action, ClientOperation, CrashEffect, Setting, World, node_name};
+use quorate_sim::{Action, ClientOperation, CrashEffect, Setting, World, node_name};
 
 use crate::support::{key, poll, run, send};
 

@@ -3,8 +3,8 @@
 
 use std::time::Duration;
 
-use quorate_core::sim::Setting;
-use quorate_core::sim::lesson::{Chosen, Condition, Lesson, LessonTool};
+use quorate_sim::Setting;
+use quorate_sim::lesson::{Chosen, Condition, Lesson, LessonTool};
 
 use super::play::{Learner, lessons};
 

@@ -7,10 +7,10 @@ use std::time::Duration;
 use quorate_core::event::OperationKind;
 use quorate_core::id::NodeId;
 use quorate_core::membership::State;
-use quorate_core::sim::player::Frame;
 use quorate_core::time::Time;
 use quorate_core::view::{OperationView, OutcomeView, ProcessState, VersionView};
 use quorate_protocol::node;
+use quorate_sim::player::Frame;
 
 /// What a goal needs to know about the earlier frames of a run.
 #[derive(Default)]

@@ -2,10 +2,10 @@
 
 use std::time::Duration;
 
-use quorate_core::sim::lesson::{Chosen, TimedAction};
-use quorate_core::sim::player::Command;
-use quorate_core::sim::{Action, CrashEffect};
 use quorate_protocol::node;
+use quorate_sim::lesson::{Chosen, TimedAction};
+use quorate_sim::player::Command;
+use quorate_sim::{Action, CrashEffect};
 
 use super::play::{Learner, lesson};
 

@@ -4,10 +4,10 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use quorate_core::sim::lesson::{Chosen, Lesson, LessonView, TimedAction};
-use quorate_core::sim::player::{Command, Frame, Player, Update};
-use quorate_core::sim::{Setting, Step};
 use quorate_core::time::Time;
+use quorate_sim::lesson::{Chosen, Lesson, LessonView, TimedAction};
+use quorate_sim::player::{Command, Frame, Player, Update};
+use quorate_sim::{Setting, Step};
 
 fn directory() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("../../web/lessons")

@@ -4,7 +4,7 @@ use std::fs;
 use std::path::Path;
 use std::time::Duration;
 
-use quorate_core::sim::lesson::Lesson;
+use quorate_sim::lesson::Lesson;
 
 use super::play::Learner;
 

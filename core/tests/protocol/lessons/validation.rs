@@ -1,8 +1,8 @@
 //! Validation of user-supplied lessons: each invalid one is rejected with a message that names the cause and the fix.
 
 use quorate_core::id::NodeId;
-use quorate_core::sim::lesson::{Chosen, Condition, Lesson};
 use quorate_core::time::Time;
+use quorate_sim::lesson::{Chosen, Condition, Lesson};
 
 use super::play::lesson;
 

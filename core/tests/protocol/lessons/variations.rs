@@ -5,9 +5,9 @@ use std::time::Duration;
 
 use quorate_core::config::{Placement, Replication};
 use quorate_core::rng::Rng;
-use quorate_core::sim::Action;
-use quorate_core::sim::lesson::{Chosen, Lesson, forbidden};
-use quorate_core::sim::player::Command;
+use quorate_sim::Action;
+use quorate_sim::lesson::{Chosen, Lesson, forbidden};
+use quorate_sim::player::Command;
 use serde_json::{Value, json};
 
 use super::goals::{CLAIMS, Observer, has_stale_read};

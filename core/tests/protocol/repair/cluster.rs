@@ -7,9 +7,9 @@ use std::time::Duration;
 use quorate_core::config::Repair;
 use quorate_core::event::{EventKind, MessageKind};
 use quorate_core::id::{Key, NodeId};
-use quorate_core::sim::{Action, ClientOperation, CrashEffect, Setting, World, node_name};
 use quorate_core::storage::Space;
 use quorate_core::view::{OutcomeView, ReplicaView};
+use quorate_sim::{Action, ClientOperation, CrashEffect, Setting, World, node_name};
 
 use super::flip_a_bit;
 use crate::support::{blind_put, request, run, send, settled, wait};

@@ -9,8 +9,8 @@ use quorate_core::config::{Placement, Repair};
 use quorate_core::event::{EventKind, MessageKind};
 use quorate_core::hash::Slice;
 use quorate_core::id::Key;
-use quorate_core::sim::pair::{Pair, Traffic};
 use quorate_core::storage::{Batch, MemoryStore, Space, Storage};
+use quorate_sim::pair::{Pair, Traffic};
 
 use super::{ALL, flip_a_bit, remove_rows};
 

@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
-use quorate_core::sim::{Action, CrashEffect, DiskFault, Setting, StrongOperation, World};
 use quorate_core::view::OutcomeView;
 use quorate_protocol::node;
+use quorate_sim::{Action, CrashEffect, DiskFault, Setting, StrongOperation, World};
 
 use super::{found, get, has_vote, put, retry_until_ok, status, submit, wait_for_member};
 

@@ -3,7 +3,7 @@
 use std::io::{self, Write};
 use std::time::{Duration, Instant};
 
-use quorate_core::sim::Bench;
+use quorate_sim::Bench;
 
 use super::summary::{duration, number};
 

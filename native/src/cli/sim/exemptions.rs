@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
-use quorate_core::sim::Excused;
+use quorate_sim::Excused;
 
 use super::summary::number;
 

@@ -7,7 +7,7 @@ use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use quorate_core::event::Event;
-use quorate_core::sim::{self, Minimized, Recorded, Schedule, Story, Verdict, Violation};
+use quorate_sim::{Minimized, Recorded, Schedule, Story, Verdict, Violation};
 
 use super::SimError;
 use super::file::{without_unknown_nodes, write_schedule};
@@ -72,17 +72,17 @@ fn path_for(seed: u64) -> PathBuf {
 
 fn shorten(schedule: &Schedule, violation: &Violation, budget_runs: u32, stop: &AtomicBool) -> Minimized {
     let mut progress = Progress::new("runs", budget_runs.into());
-    let mut report = |so_far: sim::Progress| {
+    let mut report = |so_far: quorate_sim::Progress| {
         let steps = number(count(so_far.steps));
         progress.set(so_far.runs.into(), &format!("{steps} steps left; Ctrl-C keeps the current schedule"));
         if stop.load(Ordering::Relaxed) { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
     };
     let mut breaks = |shorter: &Schedule| without_unknown_nodes(shorter).breaks(violation.invariant);
-    let mut minimized = sim::minimize_by(schedule, budget_runs, &mut breaks, &mut report);
+    let mut minimized = quorate_sim::minimize_by(schedule, budget_runs, &mut breaks, &mut report);
     // Dropping a step can leave more faults than the protocol tolerates. That is rare, and slow to rule out in each run.
     if fails_without_its_bug(&minimized.schedule) {
         let mut judge = |shorter: &Schedule| breaks(shorter).filter(|_| !fails_without_its_bug(shorter));
-        minimized = sim::minimize_by(schedule, budget_runs, &mut judge, &mut report);
+        minimized = quorate_sim::minimize_by(schedule, budget_runs, &mut judge, &mut report);
     }
     progress.end();
     Minimized { schedule: without_unknown_nodes(&minimized.schedule), ..minimized }

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::io;
 use std::path::Path;
 
-use quorate_core::sim::{Recorded, Schedule, node_name};
+use quorate_sim::{Recorded, Schedule, node_name};
 use serde_json::Value;
 
 use super::SimError;
@@ -106,7 +106,6 @@ fn unknown_node<'a>(step: &'a Value, names: &BTreeSet<String>) -> Option<&'a str
 
 #[cfg(test)]
 mod tests {
-    use quorate_core::sim;
 
     use super::*;
 
@@ -125,11 +124,14 @@ mod tests {
             let schedule = Schedule::swarm(seed, mode);
             Recorded { about: "what it shows".to_owned(), moment: None, schedule }
         };
-        for recorded in [recorded(sim::REGION_SEEDS.start, sim::Mode::Strong), recorded(7, sim::Mode::Safety)] {
+        for recorded in [
+            recorded(quorate_sim::REGION_SEEDS.start, quorate_sim::Mode::Strong),
+            recorded(7, quorate_sim::Mode::Safety),
+        ] {
             write_schedule(&path, &recorded).expect("written");
             assert_eq!(read_schedule(&path).expect("read"), recorded);
         }
-        let recorded = recorded(7, sim::Mode::Safety);
+        let recorded = recorded(7, quorate_sim::Mode::Safety);
         let text = std::fs::read_to_string(&path).expect("read");
         assert!(text.starts_with("{\n  \"about\": \"what it shows\",\n  \"setting\": {"), "{text:.80}");
         for marked in text::tests::marked(&text) {
@@ -139,8 +141,10 @@ mod tests {
 
     #[test]
     fn a_schedule_that_has_lost_nodes_is_read_once_their_steps_are_dropped() {
-        for (seed, nodes) in [(7, 1), (7, 2), (sim::REGION_SEEDS.start, 1), (sim::REGION_SEEDS.start, 2)] {
-            let mut schedule = Schedule::swarm(seed, sim::Mode::Safety);
+        for (seed, nodes) in
+            [(7, 1), (7, 2), (quorate_sim::REGION_SEEDS.start, 1), (quorate_sim::REGION_SEEDS.start, 2)]
+        {
+            let mut schedule = Schedule::swarm(seed, quorate_sim::Mode::Safety);
             assert_eq!(without_unknown_nodes(&schedule), schedule);
             schedule.setting.nodes = nodes;
             let read = |schedule| {
@@ -162,7 +166,7 @@ mod tests {
 
     #[test]
     fn content_that_a_run_would_ignore_is_rejected() {
-        let schedule = Schedule { steps: Vec::new(), ..Schedule::swarm(7, sim::Mode::Safety) };
+        let schedule = Schedule { steps: Vec::new(), ..Schedule::swarm(7, quorate_sim::Mode::Safety) };
         let recorded = Recorded { about: String::new(), moment: None, schedule };
         let mut good = serde_json::to_value(recorded).expect("JSON");
         good["setting"]["nodes"] = 3.into();

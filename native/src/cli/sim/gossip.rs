@@ -1,5 +1,5 @@
 //! `quorate sim --gossip`: prints a table of gossip and failure detection performance, for one configuration at several
-//! cluster sizes and packet loss rates. The measurements are defined in `quorate_core::sim::gossip`.
+//! cluster sizes and packet loss rates. The measurements are defined in `quorate_sim::gossip`.
 
 use std::io::{self, Write};
 use std::num::NonZeroUsize;
@@ -8,7 +8,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use quorate_core::config::Timing;
-use quorate_core::sim::gossip::{Cluster, Quantiles, Setting, heal, list, rounds_until_all, stalls, watch};
+use quorate_sim::gossip::{Cluster, Quantiles, Setting, heal, list, rounds_until_all, stalls, watch};
 use rustix::time::{ClockId, clock_gettime};
 
 use super::progress::Progress;

@@ -3,8 +3,8 @@
 use std::io::{self, Write};
 use std::time::Instant;
 
-use quorate_core::sim::Setting;
-use quorate_core::sim::growth::{self, Cost};
+use quorate_sim::Setting;
+use quorate_sim::growth::{self, Cost};
 
 use super::summary::number;
 

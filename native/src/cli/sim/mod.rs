@@ -1,5 +1,5 @@
 //! `quorate sim`: the simulator's command line. Runs seeds or a schedule file, and prints the result and how to
-//! reproduce it. The invariants are checked in `quorate_core::sim`.
+//! reproduce it. The invariants are checked in `quorate-sim`.
 
 mod bench;
 mod exemptions;
@@ -26,8 +26,8 @@ use clap::Args;
 use quorate_core::config::Config;
 #[cfg(feature = "planted")]
 use quorate_core::planted::{PlantedBug, RegionBug};
-use quorate_core::sim::soak::Soak;
-use quorate_core::sim::{Mode, Schedule, Verdict, model, slow_links};
+use quorate_sim::soak::Soak;
+use quorate_sim::{Mode, Schedule, Verdict, model, slow_links};
 
 use progress::Progress;
 use sweep::{Outcome, Seeds, sweep};

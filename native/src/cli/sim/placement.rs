@@ -1,10 +1,10 @@
 //! `quorate sim --placement`: prints tables of the load balance and data movement of each placement strategy. The
-//! measurements and their bounds are defined in `quorate_core::sim`.
+//! measurements and their bounds are defined in `quorate-sim`.
 
 use std::io::{self, Write};
 use std::num::{NonZeroU8, NonZeroU16};
 
-use quorate_core::sim::{PartitionsRow, TokensRow};
+use quorate_sim::{PartitionsRow, TokensRow};
 
 const TOKENS: NonZeroU16 = NonZeroU16::new(150).expect("above zero");
 const REPLICAS: NonZeroU8 = NonZeroU8::new(3).expect("above zero");

@@ -3,8 +3,8 @@
 use std::io::{self, Write};
 use std::time::{Duration, Instant};
 
-use quorate_core::sim::Setting;
-use quorate_core::sim::soak::{JUDGED_FROM, Report, Soak};
+use quorate_sim::Setting;
+use quorate_sim::soak::{JUDGED_FROM, Report, Soak};
 
 use super::summary::{self, number};
 

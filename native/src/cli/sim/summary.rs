@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::fmt::Write as _;
 use std::time::Duration;
 
-use quorate_core::sim::{CoverageMark, Fault, Mode, Tally};
+use quorate_sim::{CoverageMark, Fault, Mode, Tally};
 use serde::Serialize;
 
 /// The number of seeds from which a sweep must reach full coverage.

@@ -9,7 +9,7 @@ use std::sync::mpsc;
 use std::time::Duration;
 
 use quorate_core::hash::StableHasher;
-use quorate_core::sim::{Excused, Tally, Verdict};
+use quorate_sim::{Excused, Tally, Verdict};
 
 use super::exemptions::Exemptions;
 
@@ -131,8 +131,8 @@ pub(super) fn sweep(
 mod tests {
     use super::*;
 
-    use quorate_core::sim::{Invariant, Violation};
     use quorate_core::time::Time;
+    use quorate_sim::{Invariant, Violation};
 
     /// Returns a verdict that depends only on the seed, with a violation for seeds from `broken_from` on.
     fn verdict(seed: u64, broken_from: u64) -> Verdict {

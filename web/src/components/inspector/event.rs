@@ -1,9 +1,9 @@
 //! The inspectors for events and messages: details, causes and effects.
 
 use quorate_core::event::Event;
-use quorate_core::sim::HELD_FOR;
 use quorate_core::time::Time;
 use quorate_core::view::Endpoint;
+use quorate_sim::HELD_FOR;
 use yew::prelude::*;
 
 use super::action_button::menu_buttons;

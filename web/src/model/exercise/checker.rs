@@ -1,8 +1,8 @@
 //! Reads the violation of an exercise's invariant from the simulator's checkers.
 
-use quorate_core::sim::{Guarantee, GuaranteeStatus, Invariant, Violation, World};
 use quorate_core::time::Time;
 use quorate_core::view::{OperationView, OutcomeView};
+use quorate_sim::{Guarantee, GuaranteeStatus, Invariant, Violation, World};
 use serde::Deserialize;
 
 /// An invariant that an exercise asks to violate.

@@ -2,9 +2,9 @@
 
 use quorate_core::event::{Event, EventKind, MessageKind, OperationKind};
 use quorate_core::id::NodeId;
-use quorate_core::sim::{Action, CrashEffect, Step, node_name};
 use quorate_core::time::Time;
 use quorate_core::view::{ContentView, Endpoint, OperationView, OutcomeView};
+use quorate_sim::{Action, CrashEffect, Step, node_name};
 
 use super::checker::Anomaly;
 use super::file::Exercise;

@@ -4,11 +4,11 @@ use std::sync::LazyLock;
 use std::time::Duration;
 
 use quorate_core::id::Key;
-use quorate_core::sim::lesson::{LessonTool, Traffic};
-use quorate_core::sim::player::Command;
-use quorate_core::sim::script::{Instruction, Script};
-use quorate_core::sim::{Action, Setting};
 use quorate_core::view::{OperationView, OutcomeView};
+use quorate_sim::lesson::{LessonTool, Traffic};
+use quorate_sim::player::Command;
+use quorate_sim::script::{Instruction, Script};
+use quorate_sim::{Action, Setting};
 use serde::Deserialize;
 use xxhash_rust::xxh64::xxh64;
 

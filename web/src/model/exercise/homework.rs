@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
-use quorate_core::sim::player::{Command, Player};
-use quorate_core::sim::{Setting, Step};
 use quorate_core::time::Time;
+use quorate_sim::player::{Command, Player};
+use quorate_sim::{Setting, Step};
 
 use super::checker::Property;
 use super::file::Exercise;

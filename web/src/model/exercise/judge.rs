@@ -3,9 +3,9 @@
 use std::time::Duration;
 
 use quorate_core::id::Key;
-use quorate_core::sim::lesson::forbidden;
-use quorate_core::sim::{Action, ClientOperation, RequestOptions, StrongOperation};
 use quorate_core::time::Time;
+use quorate_sim::lesson::forbidden;
+use quorate_sim::{Action, ClientOperation, RequestOptions, StrongOperation};
 
 use super::evidence;
 use super::file::Exercise;

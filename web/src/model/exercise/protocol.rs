@@ -1,9 +1,9 @@
 //! The messages between the UI and the exercises' Worker.
 
 use quorate_core::event::Event;
-use quorate_core::sim::Step;
 use quorate_core::time::Time;
 use quorate_core::view::Endpoint;
+use quorate_sim::Step;
 use serde::{Deserialize, Serialize};
 
 use crate::model::pacing;

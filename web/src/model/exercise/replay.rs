@@ -4,10 +4,10 @@ use std::time::Duration;
 
 use quorate_core::event::{Event, EventId, EventKind, MessageKind};
 use quorate_core::id::NodeId;
-use quorate_core::sim::player::Player;
-use quorate_core::sim::{Action, Setting, Step, World};
 use quorate_core::time::Time;
 use quorate_core::view::EntryView;
+use quorate_sim::player::Player;
+use quorate_sim::{Action, Setting, Step, World};
 
 use super::file::Exercise;
 use super::protocol::Submission;

@@ -4,10 +4,10 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use quorate_core::event::{EventKind, MessageKind};
-use quorate_core::sim::player::Command;
-use quorate_core::sim::{Action, ClientOperation, ConsistencyOptions, MessageFault, StrongOperation};
 use quorate_core::time::Time;
 use quorate_core::view::Endpoint;
+use quorate_sim::player::Command;
+use quorate_sim::{Action, ClientOperation, ConsistencyOptions, MessageFault, StrongOperation};
 
 use super::judge::{STEPS_MAX, judge};
 use super::replay::Replay;

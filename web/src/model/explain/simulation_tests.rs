@@ -3,9 +3,9 @@
 use std::time::Duration;
 
 use quorate_core::id::NodeId;
-use quorate_core::sim::player::{Command, Player, Speed};
-use quorate_core::sim::{Action, Setting};
 use quorate_core::view::OperationView;
+use quorate_sim::player::{Command, Player, Speed};
+use quorate_sim::{Action, Setting};
 
 use super::*;
 use crate::fixture::{crash, get, key, put};

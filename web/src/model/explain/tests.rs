@@ -4,10 +4,10 @@ use quorate_core::causality::Dot;
 use quorate_core::event::{Event, EventKind, LossReason, MessageKind, OperationKind};
 use quorate_core::id::{ActorId, NodeId};
 use quorate_core::membership::{Change, ChangeCause, ChangeKind};
-use quorate_core::sim::player::Update;
-use quorate_core::sim::{Action, ClientOperation, RequestOptions, Setting, World};
 use quorate_core::time::Time;
 use quorate_core::view::{AbsenceView, ExpiryView, OperationView, OutcomeView, VersionView, VoteView};
+use quorate_sim::player::Update;
+use quorate_sim::{Action, ClientOperation, RequestOptions, Setting, World};
 
 use super::*;
 use crate::fixture::{Fixture, cart, cluster, event as happened, event_id as id, key, node};

@@ -5,7 +5,7 @@
 
 use quorate_core::config::Replication;
 use quorate_core::rng::Rng;
-use quorate_core::sim::{ConsistencyOptions, Network, Setting};
+use quorate_sim::{ConsistencyOptions, Network, Setting};
 
 use super::histogram::{BUCKETS, upper_bound};
 
@@ -105,9 +105,9 @@ mod tests {
     use std::time::Duration;
 
     use quorate_core::id::Key;
-    use quorate_core::sim::{ClientOperation, World, node_name};
     use quorate_core::time::Time;
     use quorate_core::view::OutcomeView;
+    use quorate_sim::{ClientOperation, World, node_name};
 
     use super::*;
 

@@ -6,12 +6,12 @@ use std::collections::BTreeMap;
 
 use quorate_core::event::{Event, EventKind};
 use quorate_core::id::{Key, NodeId};
-use quorate_core::sim::player::{Frame, Playback, Speed};
 use quorate_core::time::Time;
 use quorate_core::view::{
     ClusterView, KeyView, LiveKind, LiveMessage, MerkleView, NodeView, Order, ReportView, RingView, ServerView,
     StrongView, TreePair, TreePairView,
 };
+use quorate_sim::player::{Frame, Playback, Speed};
 
 use super::requests::Requests;
 use super::sampling::Sampling;
@@ -175,7 +175,7 @@ impl Cluster {
             key_on_disk: None,
             trees: trees.map(|pair| self.trees(pair)),
             events,
-            distribution: quorate_core::sim::Distribution::default(),
+            distribution: quorate_sim::Distribution::default(),
             events_skipped: std::mem::take(&mut self.skipped),
             retells: false,
             outages: Vec::new(),

@@ -5,10 +5,10 @@ use std::time::Duration;
 
 use quorate_core::event::Event;
 use quorate_core::id::Key;
-use quorate_core::sim::TraceChecker;
-use quorate_core::sim::player::{Command, Condition, Frame, Playback, Speed, Update};
 use quorate_core::time::Time;
 use quorate_core::view::{LiveKind, LiveMessage, ServerView, TreePair};
+use quorate_sim::TraceChecker;
+use quorate_sim::player::{Command, Condition, Frame, Playback, Speed, Update};
 
 use super::cluster::Cluster;
 

@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
-use quorate_core::sim::Action;
-use quorate_core::sim::player::{Player, Preview};
 use quorate_core::time::Time;
+use quorate_sim::Action;
+use quorate_sim::player::{Player, Preview};
 
 use super::narrator::{Narrator, Notable};
 

@@ -7,11 +7,11 @@ use std::time::Duration;
 use quorate_core::event::{Event, EventKind, MessageKind};
 use quorate_core::id::Key;
 use quorate_core::membership::{ChangeCause, ChangeKind};
-use quorate_core::sim::lesson::Traffic;
-use quorate_core::sim::player::Player;
-use quorate_core::sim::{Action, Step};
 use quorate_core::time::Time;
 use quorate_core::view::{ClusterView, OperationView, OutcomeView};
+use quorate_sim::lesson::Traffic;
+use quorate_sim::player::Player;
+use quorate_sim::{Action, Step};
 
 use crate::model::freshness::{Sight, expires_at};
 use crate::model::{StageView, regions, traffic};

@@ -4,12 +4,12 @@
 use std::time::Duration;
 
 use quorate_core::event::{Event, MessageKind};
-use quorate_core::sim::World;
-use quorate_core::sim::lesson::Traffic;
-use quorate_core::sim::player::{Command, Player, Speed, Update};
-use quorate_core::sim::{Action, Setting, Step};
 use quorate_core::time::Time;
 use quorate_core::view::MessageView;
+use quorate_sim::World;
+use quorate_sim::lesson::Traffic;
+use quorate_sim::player::{Command, Player, Speed, Update};
+use quorate_sim::{Action, Setting, Step};
 
 use super::animation::SLOW_MOTION;
 use super::lookahead::{Lookahead, NEAR, is_calm};

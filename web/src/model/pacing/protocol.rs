@@ -1,7 +1,7 @@
 //! The messages between the UI and the simulator's Worker.
 
-use quorate_core::sim::Action;
-use quorate_core::sim::player::{Command, Update};
+use quorate_sim::Action;
+use quorate_sim::player::{Command, Update};
 use serde::{Deserialize, Serialize};
 
 use crate::model::{Pacing, StageView};

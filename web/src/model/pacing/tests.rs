@@ -4,11 +4,11 @@ use std::time::Duration;
 
 use quorate_core::membership::State;
 use quorate_core::planted::PlantedBug;
-use quorate_core::sim::lesson::Lesson;
-use quorate_core::sim::player::{Command, Speed};
-use quorate_core::sim::script::{Instruction, Script};
-use quorate_core::sim::{Action, ClientOperation, MessageFault, Schedule, Setting, Workload};
 use quorate_core::view::RaftRole;
+use quorate_sim::lesson::Lesson;
+use quorate_sim::player::{Command, Speed};
+use quorate_sim::script::{Instruction, Script};
+use quorate_sim::{Action, ClientOperation, MessageFault, Schedule, Setting, Workload};
 
 use super::{Animation, Pacer, Request};
 use crate::fixture::{crash, key, node};

@@ -1,7 +1,7 @@
 //! The undo history. A schedule alone does not say which steps were one press, or which ones chaos added.
 
-use quorate_core::sim::player::{Command, Player};
-use quorate_core::sim::{Setting, Step};
+use quorate_sim::player::{Command, Player};
+use quorate_sim::{Setting, Step};
 
 /// Something that the user did.
 pub(super) enum Press {

@@ -3,10 +3,10 @@
 use std::collections::BTreeSet;
 
 use quorate_core::id::Key;
-use quorate_core::sim::ClientOperation::{Delete, Get, Put};
-use quorate_core::sim::player::{Command, Speed};
-use quorate_core::sim::{Action, ConsistencyOptions, Setting, Workload};
 use quorate_core::time::Time;
+use quorate_sim::ClientOperation::{Delete, Get, Put};
+use quorate_sim::player::{Command, Speed};
+use quorate_sim::{Action, ConsistencyOptions, Setting, Workload};
 
 use super::lessons::eventual_key;
 use super::{App, Export};

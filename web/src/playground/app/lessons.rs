@@ -3,10 +3,10 @@
 use std::time::Duration;
 
 use quorate_core::id::Key;
-use quorate_core::sim::lesson::choose;
-use quorate_core::sim::player::{Command, Frame};
-use quorate_core::sim::{Schedule, Setting};
 use quorate_core::time::Time;
+use quorate_sim::lesson::choose;
+use quorate_sim::player::{Command, Frame};
+use quorate_sim::{Schedule, Setting};
 use yew::prelude::*;
 
 use super::App;

@@ -4,9 +4,9 @@ use std::cell::RefCell;
 use std::rc::Rc;
 
 use quorate_core::config::Replication;
-use quorate_core::sim::Schedule;
-use quorate_core::sim::player::{Command, Run};
 use quorate_core::time::Time;
+use quorate_sim::Schedule;
+use quorate_sim::player::{Command, Run};
 use yew::prelude::*;
 
 use super::actions::last_key;

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use quorate_core::change::{Change, Edit, Expiry, Text};
 use quorate_core::id::Key;
-use quorate_core::sim::{Action, ClientOperation, RequestOptions};
+use quorate_sim::{Action, ClientOperation, RequestOptions};
 
 use super::syntax::{CommandError, Context, fail, first_word, last_ttl, split_node};
 use crate::model::ttl;

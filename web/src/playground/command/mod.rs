@@ -8,7 +8,7 @@ mod syntax;
 use std::collections::BTreeSet;
 
 use quorate_core::id::{Key, NodeId};
-use quorate_core::sim::{Action, ClientOperation, RequestOptions};
+use quorate_sim::{Action, ClientOperation, RequestOptions};
 
 use crate::model::clients::CLIENTS;
 use crate::model::fault_tools::Tool;
@@ -178,7 +178,7 @@ mod tests {
     use super::*;
     use crate::fixture::{node, put};
     use proptest::prelude::*;
-    use quorate_core::sim::CrashEffect;
+    use quorate_sim::CrashEffect;
 
     pub(super) fn typed(line: &str) -> Result<Vec<Action>, String> {
         let nodes = ["A", "B", "C", "D", "E"].map(node);

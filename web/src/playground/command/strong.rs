@@ -1,7 +1,7 @@
 //! Parses console commands for strong keys, such as `strong put lock alice`.
 
 use quorate_core::id::Key;
-use quorate_core::sim::{Action, StrongOperation};
+use quorate_sim::{Action, StrongOperation};
 
 use super::syntax::{CommandError, Context, fail, first_word, last_ttl, split_node};
 

@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use quorate_core::config::Replication;
 use quorate_core::id::{Key, NodeId};
-use quorate_core::sim::script::{Instruction, Script};
-use quorate_core::sim::{Schedule, Setting};
+use quorate_sim::script::{Instruction, Script};
+use quorate_sim::{Schedule, Setting};
 use serde::Deserialize;
 use serde_json::Value;
 

@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use quorate_core::hash::Position;
 use quorate_core::id::{Key, NodeId};
-use quorate_core::sim::script::{Instruction, WAIT_MAX};
-use quorate_core::sim::{Action, ClientOperation, RequestOptions, Schedule, node_name};
+use quorate_sim::script::{Instruction, WAIT_MAX};
+use quorate_sim::{Action, ClientOperation, RequestOptions, Schedule, node_name};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;

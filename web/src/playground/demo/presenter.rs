@@ -6,10 +6,10 @@
 
 use std::rc::Rc;
 
-use quorate_core::sim::player::{Command, Update};
-use quorate_core::sim::script::{RUN_MAX, ScriptProgress, WAIT_MAX};
 use quorate_core::time::Time;
 use quorate_core::view::TreePair;
+use quorate_sim::player::{Command, Update};
+use quorate_sim::script::{RUN_MAX, ScriptProgress, WAIT_MAX};
 
 use super::control::Positions;
 use super::file::{Demo, Scene};

@@ -5,8 +5,8 @@ use std::collections::BTreeSet;
 use std::rc::Rc;
 use std::time::Duration;
 
-use quorate_core::sim::Setting;
-use quorate_core::sim::player::{Command, Player, Update};
+use quorate_sim::Setting;
+use quorate_sim::player::{Command, Player, Update};
 
 use super::control::Positions;
 use super::file::Demo;

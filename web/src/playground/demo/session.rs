@@ -5,9 +5,9 @@ use std::rc::Rc;
 
 use gloo::render::{AnimationFrame, request_animation_frame};
 use gloo::timers::callback::Timeout;
-use quorate_core::sim::ClientOperation::{Get, Put};
-use quorate_core::sim::player::Command;
-use quorate_core::sim::{Action, Schedule};
+use quorate_sim::ClientOperation::{Get, Put};
+use quorate_sim::player::Command;
+use quorate_sim::{Action, Schedule};
 use yew::prelude::*;
 
 use super::control::Positions;

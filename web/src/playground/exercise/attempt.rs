@@ -3,8 +3,8 @@
 use std::rc::Rc;
 
 use gloo::timers::callback::Timeout;
-use quorate_core::sim::player::Command;
 use quorate_core::time::Time;
+use quorate_sim::player::Command;
 use yew::Callback;
 
 use crate::components::shortcuts::Shortcut;

@@ -1,9 +1,9 @@
 //! The messages between the UI and its file Worker.
 
 use quorate_core::config::Replication;
-use quorate_core::sim::Schedule;
-use quorate_core::sim::player::{Command, Run, Update};
 use quorate_core::time::Time;
+use quorate_sim::Schedule;
+use quorate_sim::player::{Command, Run, Update};
 use serde::{Deserialize, Serialize};
 
 use crate::playground::lesson::handout::Handout;

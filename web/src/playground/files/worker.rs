@@ -4,8 +4,8 @@
 use std::time::Duration;
 
 use quorate_core::config::Replication;
-use quorate_core::sim::Schedule;
 use quorate_core::time::Time;
+use quorate_sim::Schedule;
 
 use crate::model::live::recording::{self, Tape};
 use crate::playground::files::protocol::{FileRequest, FileResponse};
@@ -81,7 +81,7 @@ fn lesson(id: &str, source: Option<String>, solution: Option<(Schedule, Time)>) 
 
 #[cfg(test)]
 mod tests {
-    use quorate_core::sim::player::Command;
+    use quorate_sim::player::Command;
 
     use super::*;
     use crate::playground::lesson::catalog;

@@ -3,10 +3,10 @@
 use std::rc::Rc;
 
 use quorate_core::event::OperationKind;
-use quorate_core::sim::lesson::{LessonView, ReachedView};
-use quorate_core::sim::player::Frame;
 use quorate_core::time::Time;
 use quorate_core::view::{OperationView, OutcomeView};
+use quorate_sim::lesson::{LessonView, ReachedView};
+use quorate_sim::player::Frame;
 
 use super::handout::Handout;
 use super::url::LessonLink;
@@ -233,9 +233,9 @@ mod tests {
 
     use quorate_core::config::Replication;
     use quorate_core::event::MessageKind;
-    use quorate_core::sim::lesson::Lesson;
-    use quorate_core::sim::player::{Command, Update};
-    use quorate_core::sim::{Setting, Step};
+    use quorate_sim::lesson::Lesson;
+    use quorate_sim::player::{Command, Update};
+    use quorate_sim::{Setting, Step};
 
     use super::*;
     use crate::model::Model;

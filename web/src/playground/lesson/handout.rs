@@ -2,10 +2,10 @@
 //! simulator unchanged, so it needs no code for goal conditions and mistakes.
 
 use quorate_core::id::{Key, NodeId};
-use quorate_core::sim::lesson::{Lesson, LessonStage, LessonTool, Traffic};
-use quorate_core::sim::player::Command;
-use quorate_core::sim::{Schedule, Setting, Step};
 use quorate_core::time::Time;
+use quorate_sim::lesson::{Lesson, LessonStage, LessonTool, Traffic};
+use quorate_sim::player::Command;
+use quorate_sim::{Schedule, Setting, Step};
 use serde::{Deserialize, Serialize};
 
 use crate::model::StageView;

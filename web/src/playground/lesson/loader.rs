@@ -1,7 +1,7 @@
 //! Loads lessons, built in or from a teacher's file. Only the file worker links this, so a first visit downloads
 //! neither lesson text nor a JSON parser.
 
-use quorate_core::sim::lesson::Lesson;
+use quorate_sim::lesson::Lesson;
 
 use crate::model::syllabus::LESSONS;
 

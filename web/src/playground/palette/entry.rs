@@ -1,6 +1,6 @@
 //! The entries of the command palette and their actions.
 
-use quorate_core::sim::Action;
+use quorate_sim::Action;
 
 use crate::components::shortcuts::Shortcut;
 use crate::model::Selection;

@@ -124,8 +124,8 @@ mod tests {
     use crate::model::fault_tools::Tool;
     use proptest::prelude::*;
     use quorate_core::event::OperationKind;
-    use quorate_core::sim::Action;
     use quorate_core::view::{OperationView, OutcomeView};
+    use quorate_sim::Action;
 
     fn model() -> Model {
         crate::fixture::model(cluster(5).put(7, Some(OutcomeView::Written)))

@@ -1,6 +1,6 @@
 //! Search synonyms for each command, for users who do not know its title.
 
-use quorate_core::sim::player::Condition;
+use quorate_sim::player::Condition;
 
 use crate::components::shortcuts::Shortcut;
 use crate::model::StageView;

@@ -1,6 +1,6 @@
 //! A lesson's parts of the frame: the scenario, the goal and the tips, and once it is solved the takeaway and the quiz.
 
-use quorate_core::sim::lesson::{LessonTool, ReachedView};
+use quorate_sim::lesson::{LessonTool, ReachedView};
 use yew::prelude::*;
 
 use super::controls::cluster;

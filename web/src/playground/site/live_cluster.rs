@@ -2,8 +2,8 @@
 
 use std::rc::Rc;
 
-use quorate_core::sim::Workload;
-use quorate_core::sim::player::Command;
+use quorate_sim::Workload;
+use quorate_sim::player::Command;
 use yew::prelude::*;
 
 use crate::components::story::narration;

@@ -12,8 +12,8 @@ use std::collections::btree_map::{BTreeMap, Entry};
 use quorate_core::event::{Event, EventId, EventKind, OperationKind};
 use quorate_core::id::{Key, NodeId};
 use quorate_core::membership::{Change, ChangeCause, ChangeKind};
-use quorate_core::sim::{Action, CrashEffect, DiskFault, LayoutChange, MessageFault};
 use quorate_core::time::Time;
+use quorate_sim::{Action, CrashEffect, DiskFault, LayoutChange, MessageFault};
 
 use crate::text::format;
 pub use rate_limit::PAUSE;

@@ -1,8 +1,8 @@
 //! The strip below a drawing, for the clients and nodes that the topic has no place for.
 
 use quorate_core::id::NodeId;
-use quorate_core::sim::lesson::LessonTool;
 use quorate_core::view::ProcessState;
+use quorate_sim::lesson::LessonTool;
 
 use super::nodes::{Node, named_radius};
 use super::picture::{Cluster, Route};

@@ -3,8 +3,8 @@
 use std::f64::consts::{FRAC_PI_2, TAU};
 use std::time::Duration;
 
-use quorate_core::sim::player::Speed;
 use quorate_core::view::Endpoint;
+use quorate_sim::player::Speed;
 
 use super::message::{Label, Message, State, in_flight, is_background, link};
 use super::picture::Cluster;

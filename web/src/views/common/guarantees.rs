@@ -1,7 +1,7 @@
 //! Shows each guarantee with its status and the operation that demonstrates it. The findings arrive with every frame;
 //! nothing is checked here.
 
-use quorate_core::sim::{Finding, Guarantee, GuaranteeStatus};
+use quorate_sim::{Finding, Guarantee, GuaranteeStatus};
 use yew::prelude::*;
 
 use crate::model::{Model, Selection};

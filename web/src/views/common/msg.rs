@@ -4,9 +4,9 @@ use std::collections::BTreeSet;
 
 use quorate_core::causality::Dot;
 use quorate_core::id::{Key, NodeId};
-use quorate_core::sim::Action;
 use quorate_core::time::Time;
 use quorate_core::view::TreePair;
+use quorate_sim::Action;
 use yew::{Callback, MouseEvent};
 
 use crate::model::annotations::Edit;

@@ -2,10 +2,10 @@
 
 use quorate_core::event::{Event, EventKind};
 use quorate_core::membership::{Change, ChangeCause, ChangeKind, State};
-use quorate_core::sim::player::{Command, Update};
-use quorate_core::sim::script::{EventPattern, Instruction, Trigger};
-use quorate_core::sim::{Action, Setting};
 use quorate_core::view::ProcessState;
+use quorate_sim::player::{Command, Update};
+use quorate_sim::script::{EventPattern, Instruction, Trigger};
+use quorate_sim::{Action, Setting};
 
 use super::probe::Kind;
 use super::*;

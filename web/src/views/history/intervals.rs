@@ -200,7 +200,7 @@ mod tests {
     use crate::fixture::{cluster, event, key};
     use quorate_core::causality::Dot;
     use quorate_core::id::ActorId;
-    use quorate_core::sim::{Invariant, Violation};
+    use quorate_sim::{Invariant, Violation};
 
     type OperationRow<'a> = (u64, &'a str, u64, Option<u64>, Option<OutcomeView>);
 

@@ -133,8 +133,8 @@ fn axis(mut times: Vec<Time>) -> impl Fn(Time) -> f64 {
 
 #[cfg(test)]
 mod tests {
-    use quorate_core::sim::script::Instruction;
-    use quorate_core::sim::{Action, Setting};
+    use quorate_sim::script::Instruction;
+    use quorate_sim::{Action, Setting};
 
     use super::*;
     use crate::fixture::{Run, get, put};

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use quorate_core::id::NodeId;
-use quorate_core::sim::{Action, HELD_FOR, MessageFault};
+use quorate_sim::{Action, HELD_FOR, MessageFault};
 
 use super::request::Request;
 use crate::model::fault_tools::Tool;
@@ -187,8 +187,8 @@ fn heal_all(model: &Model, section: Section) -> Option<Entry> {
 
 #[cfg(test)]
 mod tests {
-    use quorate_core::sim::lesson::LessonTool::{Crash, CutOff, Mend, Read, Restart};
     use quorate_core::view::ProcessState::Crashed;
+    use quorate_sim::lesson::LessonTool::{Crash, CutOff, Mend, Read, Restart};
 
     use super::*;
     use crate::fixture::{cluster, model, node};

@@ -1,8 +1,8 @@
 //! The request that a client's menu sends. Pure.
 
 use quorate_core::id::{Key, NodeId};
-use quorate_core::sim::{Action, ClientOperation, StrongOperation, node_name};
 use quorate_core::view::OperationView;
+use quorate_sim::{Action, ClientOperation, StrongOperation, node_name};
 
 use crate::model::{Model, Selection, StageView};
 use crate::views::raft::SIDES;

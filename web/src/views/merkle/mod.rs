@@ -14,8 +14,8 @@ mod report;
 mod tests;
 mod trees;
 
-use quorate_core::sim::lesson::Traffic;
 use quorate_core::time::Time;
+use quorate_sim::lesson::Traffic;
 
 use self::descent::Descent;
 use self::layout::Layout;

@@ -4,9 +4,9 @@ use std::time::Duration;
 
 use quorate_core::hash::Position;
 use quorate_core::id::{Key, NodeId};
-use quorate_core::sim::player::Update;
-use quorate_core::sim::{Action, ClientOperation, CrashEffect, RequestOptions, Setting, World};
 use quorate_core::view::{ExchangeStage, MerkleNodeView, MerkleView, TreePair, TreePairView};
+use quorate_sim::player::Update;
+use quorate_sim::{Action, ClientOperation, CrashEffect, RequestOptions, Setting, World};
 
 use super::*;
 use crate::fixture::{self, cluster, key, node};

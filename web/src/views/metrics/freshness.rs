@@ -1,6 +1,6 @@
 //! A chart of how soon reads see an acknowledged write: measured in this run, and predicted for a fault-free cluster.
 
-use quorate_core::sim::{ConsistencyOptions, Setting};
+use quorate_sim::{ConsistencyOptions, Setting};
 use yew::prelude::*;
 
 use super::chart::{HEIGHT, WIDTH, edges};

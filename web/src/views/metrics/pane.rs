@@ -1,9 +1,9 @@
 //! The Metrics view: small charts on a shared time axis, with markers for the user's actions. Each chart also gives its
 //! latest and maximum value as text.
 
-use quorate_core::sim::Action;
-use quorate_core::sim::Setting;
 use quorate_core::time::Time;
+use quorate_sim::Action;
+use quorate_sim::Setting;
 use yew::prelude::*;
 
 use super::chart::{HEIGHT, WIDTH, edges};

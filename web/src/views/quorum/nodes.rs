@@ -1,8 +1,8 @@
 //! The column of each node: its place, its role and the value that it holds.
 
 use quorate_core::id::NodeId;
-use quorate_core::sim::{Action, CrashEffect};
 use quorate_core::view::{NodeView, ProcessState};
+use quorate_sim::{Action, CrashEffect};
 
 use super::holdings::{Freshness, Holding, values};
 use super::layout::Layout;

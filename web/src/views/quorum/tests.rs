@@ -4,11 +4,11 @@ use std::collections::BTreeSet;
 
 use quorate_core::event::{EventKind, OperationKind};
 use quorate_core::id::NodeId;
-use quorate_core::sim::player::Command;
-use quorate_core::sim::script::Instruction::{self, Do};
-use quorate_core::sim::{Action, ClientOperation, RequestOptions, Setting};
 use quorate_core::time::Time;
 use quorate_core::view::{NodeView, OutcomeView, ProcessState};
+use quorate_sim::player::Command;
+use quorate_sim::script::Instruction::{self, Do};
+use quorate_sim::{Action, ClientOperation, RequestOptions, Setting};
 
 use super::scene::Scene;
 use super::sets::Progress;

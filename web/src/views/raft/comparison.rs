@@ -3,9 +3,9 @@
 
 use quorate_core::event::OperationKind;
 use quorate_core::id::{Key, NodeId};
-use quorate_core::sim::{Action, ClientOperation, RequestOptions, Schedule, Setting, Step, StrongOperation, node_name};
 use quorate_core::time::Time;
 use quorate_core::view::OperationView;
+use quorate_sim::{Action, ClientOperation, RequestOptions, Schedule, Setting, Step, StrongOperation, node_name};
 
 use crate::model::{Model, outcome};
 use crate::text::format;
@@ -107,7 +107,7 @@ pub fn example() -> (Schedule, Time) {
 
 #[cfg(test)]
 mod tests {
-    use quorate_core::sim::player::Command;
+    use quorate_sim::player::Command;
 
     use super::*;
     use crate::fixture::Run;

@@ -2,11 +2,11 @@
 
 use quorate_client::api::NodeState;
 use quorate_core::id::NodeId;
-use quorate_core::sim::player::Speed;
 use quorate_core::view::{
     CampaignView, ContentView, ElectionTimerView, EntryView, OperationView, ProcessState, RaftActivityView,
     RaftMemberView, RaftMessageContent, RaftMessageView, RaftRole, StepView, StrongView, VoteDecision,
 };
+use quorate_sim::player::Speed;
 
 use crate::model::Model;
 use crate::text::{describe, format};

@@ -3,9 +3,9 @@
 use std::time::Duration;
 
 use quorate_core::id::NodeId;
-use quorate_core::sim::script::Instruction;
-use quorate_core::sim::{Action, CrashEffect, Setting, StrongOperation, World};
 use quorate_core::view::{ClusterView, RaftActivityView, RaftMessageContent, RaftRole, StrongView, VoteDecision};
+use quorate_sim::script::Instruction;
+use quorate_sim::{Action, CrashEffect, Setting, StrongOperation, World};
 
 use super::DRAWING;
 use crate::fixture::{Run, key, node};

@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use quorate_core::sim::player::Command;
-use quorate_core::sim::{Action, ClientOperation, Setting};
+use quorate_sim::player::Command;
+use quorate_sim::{Action, ClientOperation, Setting};
 
 use super::draw::draw;
 use crate::fixture::{key, node};

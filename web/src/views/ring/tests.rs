@@ -7,11 +7,11 @@ use quorate_core::event::{LossReason, MessageKind};
 use quorate_core::hash::Position;
 use quorate_core::id::Zone;
 use quorate_core::membership::State;
-use quorate_core::sim::player::{Command, Speed};
-use quorate_core::sim::script::Instruction;
-use quorate_core::sim::{Action, Setting};
 use quorate_core::time::Time;
 use quorate_core::view::{KeyView, ProcessState, TokenView};
+use quorate_sim::player::{Command, Speed};
+use quorate_sim::script::Instruction;
+use quorate_sim::{Action, Setting};
 
 use super::draw::draw;
 use super::layout::Layout;

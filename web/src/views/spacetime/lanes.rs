@@ -219,7 +219,7 @@ mod tests {
     use super::*;
     use crate::model::camera::Camera;
     use proptest::prelude::*;
-    use quorate_core::sim::player::Speed;
+    use quorate_sim::player::Speed;
 
     fn lanes(width: f64, height: f64, downward: bool, count: usize, now: Time, speed: Speed) -> Lanes {
         let (start, end) = Camera::default().window(now, speed);

@@ -116,7 +116,7 @@ mod tests {
     use crate::model::camera::Change;
     use crate::views::testing::model_with;
     use quorate_core::event::{Event, MessageKind};
-    use quorate_core::sim::player::Speed;
+    use quorate_sim::player::Speed;
 
     const NOW: Time = Time::from_ms(10_000);
 

@@ -6,9 +6,9 @@ use std::time::Duration;
 use quorate_core::causality::{Dot, VersionVector};
 use quorate_core::event::{Event, EventKind, OperationKind};
 use quorate_core::id::ActorId;
-use quorate_core::sim::player::Update;
-use quorate_core::sim::{Action, ClientOperation, RequestOptions, Setting, World, node_name};
 use quorate_core::view::{KeyView, OperationView, PartKind, ReplicaView, VersionView};
+use quorate_sim::player::Update;
+use quorate_sim::{Action, ClientOperation, RequestOptions, Setting, World, node_name};
 
 use super::comparison::{Sign, Verdict};
 use super::history::Content;

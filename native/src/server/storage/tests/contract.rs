@@ -3,7 +3,7 @@
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use quorate_core::sim::{Corruption, SimStore};
+use quorate_sim::{Corruption, SimStore};
 use tempfile::TempDir;
 
 use super::*;

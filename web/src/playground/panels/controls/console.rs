@@ -3,9 +3,9 @@
 use std::rc::Rc;
 
 use quorate_core::id::NodeId;
-use quorate_core::sim::Action;
-use quorate_core::sim::lesson::LessonTool;
 use quorate_core::view::OperationView;
+use quorate_sim::Action;
+use quorate_sim::lesson::LessonTool;
 use web_sys::HtmlInputElement;
 use yew::prelude::*;
 

@@ -2,7 +2,7 @@
 
 use quorate_core::config::Replication;
 use quorate_core::limits::REPLICATION_MAX;
-use quorate_core::sim::{Action, LayoutChange};
+use quorate_sim::{Action, LayoutChange};
 use yew::prelude::*;
 
 use crate::components::menu;

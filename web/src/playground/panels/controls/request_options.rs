@@ -1,7 +1,7 @@
 //! The request options for both console and workload clients, with a note on what the chosen quorums guarantee.
 
 use quorate_core::config::Replication;
-use quorate_core::sim::ConsistencyOptions;
+use quorate_sim::ConsistencyOptions;
 use yew::prelude::*;
 
 use crate::platform::browser::value_of;

@@ -3,8 +3,8 @@
 use std::num::NonZeroU16;
 
 use quorate_core::config::{Placement, Replication};
-use quorate_core::sim::Setting;
-use quorate_core::sim::lesson::LessonTool;
+use quorate_sim::Setting;
+use quorate_sim::lesson::LessonTool;
 use yew::prelude::*;
 
 use crate::platform::browser::value_of;

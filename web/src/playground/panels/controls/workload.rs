@@ -1,7 +1,7 @@
 //! The workload controls: request rate, share of reads, number of keys and key distribution. Changes apply to a running
 //! workload immediately.
 
-use quorate_core::sim::{Popularity, Workload};
+use quorate_sim::{Popularity, Workload};
 use yew::prelude::*;
 
 use crate::platform::browser::value_of;

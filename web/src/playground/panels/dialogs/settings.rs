@@ -1,7 +1,7 @@
 //! The cluster settings form. It starts a new run, or replays the current run as if it had always had these settings.
 
 use quorate_core::config::{Replication, Strategies, Strategy};
-use quorate_core::sim::{Schedule, Setting};
+use quorate_sim::{Schedule, Setting};
 use yew::prelude::*;
 
 use crate::components::shortcuts::Shortcut;

@@ -1,6 +1,6 @@
 //! The menu items for the branches of a run, which result from changing its past. Two branches can be shown side by side.
 
-use quorate_core::sim::player::BranchView;
+use quorate_sim::player::BranchView;
 use yew::prelude::*;
 
 use crate::components::shortcuts::{Shortcut, keys_of};

@@ -1,6 +1,6 @@
 //! The playback controls: play, undo, seek and speed, and a menu with the rest.
 
-use quorate_core::sim::player::{Condition, Speed};
+use quorate_sim::player::{Condition, Speed};
 use web_sys::HtmlSelectElement;
 use yew::prelude::*;
 

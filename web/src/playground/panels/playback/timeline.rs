@@ -4,8 +4,8 @@
 use std::collections::BTreeMap;
 
 use quorate_core::id::NodeId;
-use quorate_core::sim::{Action, DiskFault, MessageFault, Step};
 use quorate_core::time::Time;
+use quorate_sim::{Action, DiskFault, MessageFault, Step};
 
 /// The kind of a mark on the timeline.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

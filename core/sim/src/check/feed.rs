@@ -1,0 +1,67 @@
+//! `FeedsConverge`: after healing, a consumer of the change feed holds the cluster's state. The released list of
+//! invariants cannot grow, so a violation is reported as [`Invariant::ListsAreWhole`].
+
+use alloc::collections::BTreeSet;
+use alloc::format;
+use core::ops::RangeInclusive;
+use core::time::Duration;
+
+use quorate_core::causality::{Content, SiblingSet};
+use quorate_core::id::Key;
+use quorate_core::time::WallTime;
+
+use super::checker::Checker;
+use super::clocks::RIGHT_WITHIN;
+use super::exemption::Exemption;
+use super::invariant::Invariant;
+use super::verdict::Violation;
+use crate::clients::Consumer;
+use crate::world::{Cluster, true_wall};
+
+/// Returns the values that no clock has seen expire. Expiry emits nothing, so a consumer may still hold the others.
+fn lasting(set: &SiblingSet, latest: WallTime) -> BTreeSet<&Content> {
+    set.values().into_iter().map(|(_, version)| &version.value).filter(|value| !value.is_expired(latest)).collect()
+}
+
+/// The time within which the expiry of a part of a CRDT is logged and read, while the clocks agree.
+const LOGGED_WITHIN: Duration = Duration::from_secs(20);
+
+/// Returns true if a part of a key expires between two times.
+fn expires_partly(cluster: &Cluster, key: &Key, times: RangeInclusive<WallTime>) -> bool {
+    let mut sets = cluster.held(key).into_iter().filter_map(|(_, set)| set.ok());
+    sets.any(|set| set.partial_expiries().iter().any(|at| times.contains(at)))
+}
+
+impl Checker {
+    /// Compares a consumer with one that has just listed the same keys.
+    pub(crate) fn check_consumer(&mut self, cluster: &Cluster, consumer: &Consumer, fresh: &Consumer) {
+        let latest = cluster.hosts().map(|host| host.latest_wall(cluster.now)).max().unwrap_or_default();
+        let (keys, none): (BTreeSet<&Key>, _) =
+            (consumer.keys.keys().chain(fresh.keys.keys()).collect(), SiblingSet::default());
+        for key in keys {
+            let [held, stored] = [consumer, fresh].map(|it| it.keys.get(key).unwrap_or(&none));
+            let recently =
+                true_wall(consumer.caught_up_at.min(fresh.caught_up_at).unwrap_or_default()).before(LOGGED_WITHIN);
+            if lasting(held, latest) == lasting(stored, latest)
+                || expires_partly(cluster, key, recently..=true_wall(cluster.now))
+            {
+                continue;
+            }
+            let is_lost = self.oracle.has_lost_unacknowledged(key, held, stored);
+            let skew = self.clocks.skew();
+            let is_skewed = skew > 2 * RIGHT_WITHIN && expires_partly(cluster, key, WallTime::default()..=latest);
+            let is_trimmed = consumer.has_skipped && self.oracle.lacks_only_sloppy_writes(key, held, stored);
+            let exemptions = [
+                (Exemption::LostUnacknowledged, is_lost),
+                (Exemption::ClockSkew, is_skewed),
+                (Exemption::TrimmedSloppyWrite, is_trimmed),
+            ];
+            if !self.excuses.excuse(key, &exemptions) {
+                let [held, stored] = [held, stored].map(|set| set.values());
+                let detail = format!("FeedsConverge: for {key:?}, a consumer holds {held:?} instead of {stored:?}");
+                let (invariant, key) = (Invariant::ListsAreWhole, Some(key.clone()));
+                self.report([Violation { invariant, at: cluster.now, key, dot: None, detail }]);
+            }
+        }
+    }
+}

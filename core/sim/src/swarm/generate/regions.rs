@@ -1,0 +1,148 @@
+//! Runs with several regions: operators add, rename and remove them, the links between them fail, and some clients
+//! require a quorum in all.
+
+use alloc::format;
+use alloc::vec::Vec;
+use core::time::Duration;
+
+use quorate_core::id::{Key, NodeId, Region};
+use quorate_core::layout::RegionChange;
+use quorate_core::rng::Rng;
+use quorate_core::time::Time;
+
+use super::{Draw, Mode, SETTLING, ns};
+use crate::{
+    ALL_REGIONS_CLIENT, Action, ClientOperation, LayoutChange, RegionAction, RequestOptions, Step, uses_regions,
+};
+
+/// The number of attempts to add each region. One fails while a node is down or not upgraded.
+const ADDITIONS: u32 = 8;
+/// The number of keys in a race between the regions.
+const RACING_KEYS: u32 = 4;
+/// They are also written this much earlier, because a node never proposes its first write to a slice.
+const WARM_UP: Duration = Duration::from_secs(3);
+
+/// Returns the names and sizes of a run's regions, the home region first. Returns none for an ordinary run.
+pub(super) fn sizes(seed: u64, mode: Mode) -> Vec<(Region, u8)> {
+    if !uses_regions(seed) || mode == Mode::Liveness {
+        return Vec::new();
+    }
+    let named = |name| Region::new(name).expect("a good name");
+    if may_evict_region(seed) {
+        return Vec::from([(named("default"), 5), (named("us"), 4)]);
+    }
+    let mut rng = Rng::labelled(seed, "region sizes");
+    let names = &["default", "us", "asia"][..if rng.chance(300_000) { 3 } else { 2 }];
+    let region = |name: &&'static str| {
+        let sizes: &[u8] = if *name == "default" { &[3, 4] } else { &[1, 2, 3, 3, 3, 4] };
+        (named(name), *rng.pick(sizes).expect("the list is not empty"))
+    };
+    names.iter().map(region).collect()
+}
+
+/// Returns true for the runs in which the home region alone could decide an eviction, and the other has a spare owner.
+fn may_evict_region(seed: u64) -> bool {
+    Rng::labelled(seed, "region eviction").chance(80_000)
+}
+
+impl Draw {
+    /// Spreads the nodes over the run's regions, if it has any. Call it after all other steps are drawn.
+    pub(super) fn use_regions(&mut self) {
+        let mut nodes = self.nodes.clone().into_iter();
+        let take = |(region, size): (Region, u8)| (region, nodes.by_ref().take(size.into()).collect());
+        let regions: Vec<(Region, Vec<NodeId>)> = sizes(self.setting.seed, self.mode).into_iter().map(take).collect();
+        let Some(((_, home), others)) = regions.split_first() else { return };
+        let mut rng = Rng::labelled(self.setting.seed, "regions");
+        self.setting.nodes = u8::try_from(home.len()).expect("few nodes");
+        for (region, members) in others {
+            let change = LayoutChange::region(&RegionAction::Start(region.clone()));
+            members
+                .iter()
+                .for_each(|_| self.at(Time::ZERO, Action::Layout { node: home[0].clone(), change: change.clone() }));
+            self.add_region(region, &mut rng);
+        }
+        self.change_regions(&regions, &mut rng);
+        if may_evict_region(self.setting.seed) {
+            self.setting.evict_after.get_or_insert(Duration::from_secs(20));
+        }
+        for _ in 0..rng.below(4) {
+            let (at, (_, side)) = (self.moment(&mut rng), rng.pick(&regions).expect("there are regions"));
+            self.at(at, Action::Partition { groups: Vec::from([side.clone()]) });
+            self.at(at + Duration::from_nanos(rng.below(ns(self.scale.duration / 4))), Action::Heal);
+        }
+        for Step { action, .. } in &mut self.steps {
+            if let Action::Client { client, .. } = action
+                && rng.chance(150_000)
+            {
+                *client = format!("{ALL_REGIONS_CLIENT} {client}");
+            }
+        }
+        // Such a run forces out nodes that keep running, or all replicas of a key. It relies on having no eventual keys.
+        if self.scale.operations > 0 || !self.forces_layout() {
+            (0..rng.below(4)).for_each(|number| self.race_across_regions(&regions, number, &mut rng));
+        }
+    }
+
+    /// Every region writes the same keys at once. Its coordinator does not hear from one owner, and reaches another
+    /// only after the outboxes have exchanged the writes.
+    fn race_across_regions(&mut self, regions: &[(Region, Vec<NodeId>)], number: u64, rng: &mut Rng) {
+        let (at, delay) = (self.moment(rng) + WARM_UP, Duration::from_millis(rng.between(1_400, 1_900)));
+        let link = |from: &NodeId, to: &NodeId, cut, latency| Action::Link {
+            from: from.clone(),
+            to: to.clone(),
+            cut,
+            loss_per_million: 0,
+            latency,
+        };
+        for (region, members) in regions {
+            let [coordinator, silent, late, ..] = &members[..] else { continue };
+            for (from, to, cut, latency) in
+                [(silent, coordinator, true, Duration::ZERO), (coordinator, late, false, delay)]
+            {
+                self.at(at, link(from, to, cut, latency));
+                self.at(at + 2 * delay, link(from, to, false, Duration::ZERO));
+            }
+            for (index, at) in (0..RACING_KEYS).flat_map(|index| [(index, Time(at.0 - ns(WARM_UP))), (index, at)]) {
+                let key = Key::new(&format!("regions race {number}.{index}")).expect("a good key");
+                let operation = ClientOperation::Put { key, value: format!("from {region} at {at}"), informed: false };
+                let (client, node) = (format!("racer in {region}"), coordinator.clone());
+                self.at(at, Action::Client { client, node, operation, options: RequestOptions::default() });
+            }
+        }
+    }
+
+    fn add_region(&mut self, region: &Region, rng: &mut Rng) {
+        let early = rng.chance(700_000).then_some(Time::ZERO + SETTLING / 2);
+        for at in early.into_iter().chain((0..ADDITIONS).map(|_| self.moment(rng))).collect::<Vec<_>>() {
+            self.request_region_change(at, RegionChange::Add(region.clone()), rng);
+        }
+    }
+
+    fn change_regions(&mut self, regions: &[(Region, Vec<NodeId>)], rng: &mut Rng) {
+        for _ in 0..rng.below(4) {
+            let (at, (region, members)) = (self.moment(rng), rng.pick(regions).expect("there are regions"));
+            let change = match rng.below(5) {
+                0 => RegionChange::Rename { from: region.clone(), to: Region::new("eu").expect("a good name") },
+                1 => RegionChange::MoveHome(region.clone()),
+                _ => {
+                    // Its nodes leave. They are started again, so that the region may return.
+                    let back = at + self.scale.duration / 8;
+                    members.iter().for_each(|node| self.at(back, Action::Restart { node: node.clone() }));
+                    RegionChange::Remove(region.clone())
+                }
+            };
+            self.request_region_change(at, change, rng);
+            if rng.chance(200_000) {
+                self.request_change(at + Duration::from_millis(rng.below(5_000)), LayoutChange::Revert, rng);
+            }
+        }
+    }
+
+    fn request_region_change(&mut self, at: Time, change: RegionChange, rng: &mut Rng) {
+        self.request_change(at, LayoutChange::region(&RegionAction::Change(change)), rng);
+    }
+
+    pub(super) fn moment(&self, rng: &mut Rng) -> Time {
+        Time(rng.between(ns(SETTLING), ns(self.scale.duration)))
+    }
+}
