@@ -16,7 +16,7 @@ const SOURCES: [&str; 15] = [
     "Cargo.toml",
     "core/Cargo.toml",
     "core/src",
-    "native/client/src",
+    "native/api/src",
     "native/collection/src",
     "wasm/Cargo.toml",
     "wasm/src",

@@ -115,7 +115,7 @@ impl Stage {
                     Err(error) if error.kind() == ErrorKind::Compacted => return Ok((Vec::new(), Self::Start)),
                     response => response?,
                 };
-                let FeedResponse { changes, cursor, more } = parse(&response.body)?;
+                let FeedResponse { changes, cursor, more, .. } = parse(&response.body)?;
                 let mut events = events(changes)?;
                 events.push(FeedEvent::Checkpoint { cursor: cursor.clone(), is_caught_up: !more });
                 Ok((events, Self::Follow { cursor, wait: if more { Duration::ZERO } else { WAIT } }))

@@ -4,8 +4,6 @@
 //! counters, sets and maps that merge by themselves ([`Change`]). [`Client::strong`] gives access to
 //! strong keys, which are linearizable and have transactions, locks and watches.
 //!
-//! On WebAssembly, the crate has only the types in [`api`].
-//!
 //! Each example is a program. Start a cluster with `cargo xtask demo`, and run one with
 //! `cargo run --package quorate-client --example siblings`.
 //!
@@ -41,69 +39,42 @@
 
 #![forbid(unsafe_code)]
 
-pub mod api;
-#[cfg(not(target_arch = "wasm32"))]
 mod change;
-#[cfg(not(target_arch = "wasm32"))]
 mod client;
-#[cfg(not(target_arch = "wasm32"))]
 mod crdt;
 #[doc(hidden)]
-#[cfg(not(target_arch = "wasm32"))]
 pub mod encoding;
-#[cfg(not(target_arch = "wasm32"))]
 mod error;
-#[cfg(not(target_arch = "wasm32"))]
 mod eventual;
-#[cfg(not(target_arch = "wasm32"))]
 mod feed;
-#[cfg(not(target_arch = "wasm32"))]
 mod group;
-#[cfg(not(target_arch = "wasm32"))]
 mod keys;
-#[cfg(not(target_arch = "wasm32"))]
 mod layout;
-#[cfg(not(target_arch = "wasm32"))]
 mod many;
-#[cfg(not(target_arch = "wasm32"))]
 mod names;
-#[cfg(not(target_arch = "wasm32"))]
 mod pool;
-#[cfg(not(target_arch = "wasm32"))]
 mod request;
-#[cfg(not(target_arch = "wasm32"))]
 mod response;
-#[cfg(not(target_arch = "wasm32"))]
 mod sessions;
-#[cfg(not(target_arch = "wasm32"))]
 pub mod strong;
 #[doc(hidden)]
-#[cfg(not(target_arch = "wasm32"))]
 pub mod transport;
-#[cfg(not(target_arch = "wasm32"))]
 mod value;
 
-#[cfg(not(target_arch = "wasm32"))]
+pub use quorate_api as api;
+
 pub use self::change::{Change, Changed};
-#[cfg(not(target_arch = "wasm32"))]
 pub use self::client::{Client, ClientOptions};
-#[cfg(not(target_arch = "wasm32"))]
 pub use self::error::{Error, ErrorKind};
-#[cfg(not(target_arch = "wasm32"))]
 pub use self::feed::{Feed, FeedEvent, KeyState};
-#[cfg(not(target_arch = "wasm32"))]
 pub use self::keys::Keys;
-#[cfg(not(target_arch = "wasm32"))]
 pub use self::request::{Quorum, ReadOptions, WriteOptions};
 #[doc(inline)]
-#[cfg(not(target_arch = "wasm32"))]
 pub use self::transport::tls::{TlsClient, TlsError};
-#[cfg(not(target_arch = "wasm32"))]
 pub use self::value::{Context, Found, Value};
 
 /// The parts below [`Client`], for the `quorate` command. Like all hidden items, they may change in any release.
 #[doc(hidden)]
-#[cfg(not(target_arch = "wasm32"))]
 pub mod raw {
     pub use crate::client::TRY_MAX;
     pub use crate::group::Group;

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use hyper::header::CONTENT_TYPE;
 use hyper::{Method, Request};
-use quorate_client::api::CONTEXT;
+use quorate_api::CONTEXT;
 use quorate_client::transport::{Access, Connection, ConnectionError};
 use serde_json::Value;
 

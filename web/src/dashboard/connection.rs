@@ -2,7 +2,7 @@
 //! user's rights, because a browser does not reveal why a WebSocket was refused, and then opens the stream.
 
 use gloo::utils::window;
-use quorate_client::api::{WhoamiResponse, encoded};
+use quorate_api::{WhoamiResponse, encoded};
 use quorate_core::view::{NodeView, ServerView, WatchView};
 use yew::Callback;
 use yew::platform::spawn_local;

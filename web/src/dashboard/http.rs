@@ -4,7 +4,7 @@ use std::rc::Rc;
 
 use gloo::timers::callback::Timeout;
 use js_sys::{Reflect, Uint8Array};
-use quorate_client::api::{ErrorBody, ErrorResponse};
+use quorate_api::{ErrorBody, ErrorResponse};
 use serde::{Deserialize, Serialize};
 use wasm_bindgen::prelude::*;
 use wasm_bindgen_futures::JsFuture;

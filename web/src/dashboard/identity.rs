@@ -1,7 +1,7 @@
 //! Verifies that a node belongs to the dashboard's cluster, before it is sent the token. From the browser, an advertised
 //! address may lead anywhere.
 
-use quorate_client::api::{CLUSTER, StatusResponse};
+use quorate_api::{CLUSTER, StatusResponse};
 
 use super::http::{Error, Request};
 use super::session::Session;

@@ -1,6 +1,6 @@
 //! Polls the Raft group of a real cluster through the serving node: its members, and the tail of each log.
 
-use quorate_client::api::{StrongLogResponse, StrongMember, StrongStatusResponse};
+use quorate_api::{StrongLogResponse, StrongMember, StrongStatusResponse};
 use quorate_core::id::NodeId;
 use quorate_core::view::{EntryView, RaftMemberView, StrongView};
 use yew::platform::pinned::oneshot;

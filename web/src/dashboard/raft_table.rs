@@ -1,6 +1,6 @@
 //! The table of the Raft members, under the drawing of their logs.
 
-use quorate_client::api::NodeState;
+use quorate_api::NodeState;
 use quorate_core::id::NodeId;
 use quorate_core::view::RaftRole;
 use yew::platform::spawn_local;

@@ -1,6 +1,6 @@
 //! What the user may do, from which pages derive their controls. The node enforces the same rules. Pure.
 
-use quorate_client::api::WhoamiResponse;
+use quorate_api::WhoamiResponse;
 
 /// The role of a token. Each includes the ones before it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

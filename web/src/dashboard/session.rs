@@ -1,6 +1,6 @@
 //! `Session`, through which pages send requests: the serving node, the token and the user's rights.
 
-use quorate_client::api::{CLUSTER, encoded};
+use quorate_api::{CLUSTER, encoded};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use yew::Callback;

@@ -4,7 +4,7 @@
 use std::cell::{Cell, RefCell};
 use std::rc::Rc;
 
-use quorate_client::api::{OperationLogEntry, VectorClockResponse};
+use quorate_api::{OperationLogEntry, VectorClockResponse};
 use quorate_core::id::Key;
 use quorate_core::view::NodeView;
 use yew::platform::spawn_local;

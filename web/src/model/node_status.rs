@@ -3,7 +3,7 @@
 
 use std::collections::{BTreeMap, HashMap};
 
-use quorate_client::api::NodeState;
+use quorate_api::NodeState;
 use quorate_core::id::NodeId;
 use quorate_core::membership::State;
 use quorate_core::view::{ClusterView, NodeView, ProcessState};

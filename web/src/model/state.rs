@@ -4,7 +4,7 @@
 use std::cell::OnceCell;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
-use quorate_client::api::NodeState;
+use quorate_api::NodeState;
 use quorate_core::causality::Dot;
 use quorate_core::config::Replication;
 use quorate_core::event::Event;

@@ -1,6 +1,6 @@
 //! Restores a key if it has a CRDT, in the backup or in the cluster. A context cannot say what such a write replaces.
 
-use quorate_client::api::CrdtType;
+use quorate_api::CrdtType;
 use quorate_client::{Change, Client, Error, Value};
 use quorate_core::id::Key;
 

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use quorate_client::api::{
+use quorate_api::{
     BatchOperation, StrongStatusResponse, TransactionRequest, TransactionStep, UpgradeResponse, encoded,
 };
 use quorate_client::raw::{Request, TRY_MAX, context_of};

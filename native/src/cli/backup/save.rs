@@ -4,7 +4,7 @@
 use std::io::{self, Write};
 use std::time::{Duration, Instant, SystemTime};
 
-use quorate_client::api::{KeyValues, ListResponse};
+use quorate_api::{KeyValues, ListResponse};
 use quorate_client::raw::{Request, TRY_MAX, parse};
 use quorate_client::transport::{PROBE, Response};
 use quorate_client::{Client, Error, ErrorKind};

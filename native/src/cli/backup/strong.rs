@@ -1,7 +1,7 @@
 //! The scan of strong keys for a backup: a linearizable read at one revision. If that fails, the scan falls back to the
 //! best data available, and records the gap.
 
-use quorate_client::api::{StrongEntry, StrongListResponse};
+use quorate_api::{StrongEntry, StrongListResponse};
 use quorate_client::raw::parse;
 use quorate_client::{Client, Error, ErrorKind};
 use quorate_core::cluster_version::ClusterVersion;

@@ -2,7 +2,7 @@
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use quorate_client::api::{CrdtType, StoredValue, present};
+use quorate_api::{CrdtType, StoredValue, present};
 use quorate_client::{Error, Value};
 use quorate_core::id::Key;
 use quorate_core::limits;

@@ -1,7 +1,7 @@
 //! Restores one key: compares it with the backup, and writes it byte for byte with its remaining TTL.
 
 use hyper::StatusCode;
-use quorate_client::api::{
+use quorate_api::{
     ReadResponse, StoredValue, StrongEntry, TransactionCondition, TransactionRequest, TransactionResponse,
 };
 use quorate_client::raw::parse;

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::atomic::Ordering;
 use std::time::Instant;
 
-use quorate_client::api::{BATCH, BatchResponse, BatchResult, ErrorBody};
+use quorate_api::{BATCH, BatchResponse, BatchResult, ErrorBody};
 use tokio::time::sleep;
 
 use super::choice::Choice;

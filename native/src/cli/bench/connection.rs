@@ -153,8 +153,7 @@ pub(super) fn check_response(tried: Result<Response<'_>, Failure>) -> Result<Res
     if (200..300).contains(&status) {
         return Ok(response);
     }
-    let kind =
-        quorate_client::api::ErrorBody::parse(body).map_or_else(|| format!("status_{status}"), |error| error.code);
+    let kind = quorate_api::ErrorBody::parse(body).map_or_else(|| format!("status_{status}"), |error| error.code);
     let is_final = (400..500).contains(&status) && status != 429;
     Err((Failure { kind, message: summary(status, body) }, is_final))
 }

@@ -7,7 +7,7 @@ use std::ops::Range;
 use std::pin::Pin;
 
 use httparse::Status;
-use quorate_client::api::{CLUSTER, CONTEXT};
+use quorate_api::{CLUSTER, CONTEXT};
 use quorate_client::transport::{Access, ConnectionError, Endpoint, connect};
 use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::time::{Instant, Sleep, sleep};

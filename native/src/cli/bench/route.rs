@@ -2,8 +2,8 @@
 //! routing works as in `quorate::Client`: operations go to an owner of the key, and strong writes to the Raft leader.
 
 use futures_util::future::join_all;
+use quorate_api::{DATA, STRONG_DATA};
 use quorate_client::Error;
-use quorate_client::api::{DATA, STRONG_DATA};
 use quorate_client::raw::{Group, Layout, TRY_MAX};
 use quorate_client::transport::{Access, Connection, ConnectionError, Endpoint};
 

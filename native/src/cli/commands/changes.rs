@@ -4,7 +4,7 @@ use std::io::Write;
 use std::time::Duration;
 
 use clap::Args;
-use quorate_client::api::FeedResponse;
+use quorate_api::FeedResponse;
 use quorate_client::raw::parse;
 use serde::de::IgnoredAny;
 use tokio::time::sleep;

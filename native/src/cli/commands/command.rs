@@ -6,7 +6,7 @@ use std::io;
 use std::path::PathBuf;
 
 use clap::Subcommand;
-use quorate_client::api::{
+use quorate_api::{
     ClusterHealthResponse, GossipMember, GossipMembersResponse, LayoutOwners, NodeState, RingOwner, RingResponse,
 };
 use quorate_client::transport::Call;

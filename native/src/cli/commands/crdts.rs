@@ -3,7 +3,7 @@
 use std::io;
 
 use clap::{Args, Subcommand};
-use quorate_client::api::WriteResponse;
+use quorate_api::WriteResponse;
 use quorate_client::{Change, Quorum, WriteOptions};
 
 use super::keys::{inferred_value, parse_quorum};

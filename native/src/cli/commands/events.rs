@@ -5,7 +5,7 @@ use std::io;
 use std::time::Duration;
 
 use clap::Args;
-use quorate_client::api::UserEventMessage;
+use quorate_api::UserEventMessage;
 use quorate_client::transport::Call;
 use quorate_core::limits;
 use serde_json::Value;

@@ -5,7 +5,7 @@ use std::{io, iter};
 
 use clap::Args;
 use hyper::StatusCode;
-use quorate_client::api::{AffectedKeys, AffectedShare, DATA, NodeWarning, STRONG_DATA, StatusResponse, WithWarnings};
+use quorate_api::{AffectedKeys, AffectedShare, DATA, NodeWarning, STRONG_DATA, StatusResponse, WithWarnings};
 use quorate_client::transport::{Call, Response, first_success};
 use quorate_core::cluster_version::ClusterVersion;
 use serde_json::json;

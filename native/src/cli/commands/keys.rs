@@ -6,7 +6,7 @@ use std::time::Duration;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
-use quorate_client::api::{ReadResponse, ReplicationResult, StoredValue, WriteResponse};
+use quorate_api::{ReadResponse, ReplicationResult, StoredValue, WriteResponse};
 use quorate_client::raw::Request;
 use quorate_client::{Quorum, ReadOptions, WriteOptions};
 use serde_json::value::RawValue;

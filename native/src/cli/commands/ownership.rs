@@ -7,7 +7,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use clap::{Args, Subcommand};
 use hyper::Method;
-use quorate_client::api::{
+use quorate_api::{
     ErrorBody, JoinRequest, JoinResponse, LayoutChanges, LayoutDetails, LayoutForceRequest, LayoutOwner, LayoutOwners,
     LayoutProgress, LayoutReplication, LayoutRisk, LayoutVersionResponse, LeaveResponse, OwnerDetails, PlanDetails,
     PlanNode, PlanResponse, PlanTransfer, ReplicationChange,

@@ -9,7 +9,7 @@ use std::time::Duration;
 use clap::Args;
 use futures_util::{SinkExt as _, StreamExt as _};
 use indicatif::{ProgressBar, ProgressFinish, ProgressStyle};
-use quorate_client::api::{CLUSTER, ErrorBody};
+use quorate_api::{CLUSTER, ErrorBody};
 use quorate_client::transport;
 use quorate_core::id::Key;
 use quorate_core::view::{LiveMessage, LoadView, WatchView};

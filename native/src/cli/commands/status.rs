@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::io;
 use std::time::Duration;
 
-use quorate_client::api::{
+use quorate_api::{
     AffectedKeys, AffectedShare, ClusterHealthResponse, ClusterSummary, CollectionBlocker, NodeState, NodeWarning,
     RebalancingStatus, RegionStatus, ReplicationStatus, StatusDetails, StatusResponse, StrongKeysSummary, WithWarnings,
 };

@@ -4,11 +4,11 @@ use std::fs;
 use std::io::{self, Read as _};
 
 use clap::{Args, Subcommand};
-use quorate_client::Error;
-use quorate_client::api::{
+use quorate_api::{
     StrongAdvanceResponse, StrongDeleteResponse, StrongForceRequest, StrongForceResponse, StrongMember,
     StrongPutResponse, StrongStatusResponse, TransactionResponse,
 };
+use quorate_client::Error;
 use quorate_client::strong::{Condition, Entry, Event, KeyEvent, Outcome, Step, StepResult, Transaction};
 use quorate_client::transport::Call;
 use quorate_core::id::NodeId;

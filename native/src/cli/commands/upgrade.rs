@@ -3,7 +3,7 @@
 use std::io;
 
 use clap::Subcommand;
-use quorate_client::api::{UpgradeNode, UpgradeResponse};
+use quorate_api::{UpgradeNode, UpgradeResponse};
 use quorate_client::transport::Call;
 use serde_json::json;
 

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use quorate_client::api::RingResponse;
+use quorate_api::RingResponse;
 use quorate_core::hash::Position;
 use quorate_core::id::Key;
 
@@ -41,7 +41,7 @@ pub(super) struct Moved {
 
 #[cfg(test)]
 mod tests {
-    use quorate_client::api::RingToken;
+    use quorate_api::RingToken;
 
     use super::*;
 

@@ -3,7 +3,7 @@
 use std::io::Write;
 use std::time::{Duration, Instant};
 
-use quorate_client::api::RingResponse;
+use quorate_api::RingResponse;
 use tokio::time::sleep;
 
 use super::nodes::Nodes;

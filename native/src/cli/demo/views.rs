@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use hyper::Method;
-use quorate_client::api::{GossipMembersResponse, LayoutResponse, ReadinessResponse, StatusDetails};
+use quorate_api::{GossipMembersResponse, LayoutResponse, ReadinessResponse, StatusDetails};
 use quorate_client::transport::Call;
 use serde::de::DeserializeOwned;
 use serde_json::json;
@@ -77,7 +77,7 @@ pub(super) async fn is_dead(endpoint: &Endpoint, member: &str) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use quorate_client::api::{LayoutOwner, LayoutProgress};
+    use quorate_api::{LayoutOwner, LayoutProgress};
 
     use super::*;
 

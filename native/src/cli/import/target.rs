@@ -5,7 +5,7 @@ use std::time::Instant;
 
 use bytes::Bytes;
 use futures_util::future::join_all;
-use quorate_client::api::{CrdtType, LimitsResponse, TtlUnit, WhoamiResponse};
+use quorate_api::{CrdtType, LimitsResponse, TtlUnit, WhoamiResponse};
 use quorate_client::raw::{Request, TRY_MAX, parse};
 use quorate_client::transport::Call;
 use quorate_client::{Client, Error, Value};

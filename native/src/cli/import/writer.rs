@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use quorate_client::api::{TRANSACTION_STEPS_MAX, TransactionRequest, TransactionStep, TtlUnit};
+use quorate_api::{TRANSACTION_STEPS_MAX, TransactionRequest, TransactionStep, TtlUnit};
 use quorate_client::{Client, Error, ErrorKind};
 use tokio::task::JoinSet;
 

@@ -5,7 +5,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use hyper::header::CONTENT_TYPE;
 use hyper::{Request, StatusCode};
-use quorate_client::api::{DATA, ReadResponse};
+use quorate_api::{DATA, ReadResponse};
 use quorate_client::transport::{Access, Connection, ConnectionError, Response};
 use serde_json::value::RawValue;
 

@@ -2,8 +2,8 @@
 
 use std::io;
 
-use quorate_client::api::ErrorBody;
-pub(crate) use quorate_client::api::encoded;
+use quorate_api::ErrorBody;
+pub(crate) use quorate_api::encoded;
 use serde::de::DeserializeOwned;
 
 use super::arguments::ClientArguments;

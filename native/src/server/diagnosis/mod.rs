@@ -9,7 +9,7 @@ mod settings;
 use std::sync::Arc;
 use std::time::Duration;
 
-use quorate_client::api::NodeWarning;
+use quorate_api::NodeWarning;
 use quorate_core::cluster_version::ClusterVersion;
 use quorate_core::node::Node;
 use quorate_core::shard::Shard;

@@ -1,6 +1,6 @@
 //! The regions as this node sees them, and what it has yet to replicate to each.
 
-use quorate_client::api::{RegionHealth, RegionStatus};
+use quorate_api::{RegionHealth, RegionStatus};
 use quorate_core::id::{NodeId, Region};
 use quorate_core::membership::State;
 use quorate_core::node::Node;

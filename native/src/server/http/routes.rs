@@ -9,7 +9,7 @@ use axum::middleware;
 use axum::response::{IntoResponse as _, Response};
 use axum::routing::{delete, get, post, put};
 use hyper::Method;
-use quorate_client::api;
+use quorate_api as api;
 use schemars::JsonSchema;
 
 use super::cluster::{events, gossip, layout, limits, members, status, upgrade};

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use quorate_client::api::VectorClock;
+use quorate_api::VectorClock;
 use quorate_core::causality::VersionVector;
 use quorate_core::id::{ActorId, NodeId};
 use serde::{Deserialize, Serialize};

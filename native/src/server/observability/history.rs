@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 
 use prometheus::core::Collector as _;
 use prometheus::proto::{Metric, MetricFamily};
-use quorate_client::api::HistoryInterval;
+use quorate_api::HistoryInterval;
 use quorate_core::view::LATENCY_BOUNDS_US;
 
 use super::metrics::Metrics;

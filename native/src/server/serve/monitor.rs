@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use quorate_client::api::NodeWarning;
+use quorate_api::NodeWarning;
 use quorate_core::node::Node;
 use tokio::time::sleep;
 

@@ -5,7 +5,7 @@ use std::sync::{Arc, Mutex};
 
 use axum::extract::Request;
 use axum::{Json, Router};
-use quorate_client::api::CLUSTER;
+use quorate_api::CLUSTER;
 use quorate_client::{Client, ErrorKind};
 use serde_json::json;
 use tokio::net::TcpListener;

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use quorate::Client;
-use quorate_client::api::encoded;
+use quorate_api::encoded;
 use serde_json::{Value, json};
 
 use crate::cluster::under_load::wait_settled;

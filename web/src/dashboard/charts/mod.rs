@@ -5,7 +5,7 @@ mod series;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use quorate_client::api::{HistoryResponse, encoded};
+use quorate_api::{HistoryResponse, encoded};
 use web_sys::Element;
 use yew::prelude::*;
 

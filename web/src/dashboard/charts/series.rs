@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
-use quorate_client::api::{HistoryInterval, HistoryResponse};
+use quorate_api::{HistoryInterval, HistoryResponse};
 
 use crate::dashboard::health::wording::number;
 

@@ -1,6 +1,6 @@
 //! The availability and replication of eventual and strong keys, as far as a report tells. Pure.
 
-use quorate_client::api::{AffectedShare, StrongKeysSummary};
+use quorate_api::{AffectedShare, StrongKeysSummary};
 use quorate_core::cluster_version::ClusterVersion;
 use quorate_core::limits;
 

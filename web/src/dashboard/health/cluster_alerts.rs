@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use quorate_client::api::AffectedShare;
+use quorate_api::AffectedShare;
 
 use super::alert::{Alert, Cli, Severity};
 use super::availability::{RaftGroup, eventual_failures};

@@ -15,7 +15,7 @@ pub mod wording;
 use std::rc::Rc;
 
 use gloo::timers::callback::Timeout;
-use quorate_client::api::RegionHealth;
+use quorate_api::RegionHealth;
 use quorate_core::id::{NodeId, Region};
 use quorate_core::membership::State;
 use yew::prelude::*;

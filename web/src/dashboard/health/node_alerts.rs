@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use quorate_client::api::{MemberHealth, NodeWarning};
+use quorate_api::{MemberHealth, NodeWarning};
 
 use super::alert::{Alert, Cli, Severity};
 use super::availability::{RaftGroup, eventual_failures, is_out_of_space};

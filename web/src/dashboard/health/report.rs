@@ -2,8 +2,8 @@
 
 use std::ops::Deref;
 
-pub use quorate_client::api::NodeState;
-use quorate_client::api::{
+pub use quorate_api::NodeState;
+use quorate_api::{
     ClusterHealthResponse, HealthDetails, MemberHealth, NodeWarning, RegionHealth, StorageStatus, WithWarnings,
 };
 use serde::Deserialize;

@@ -23,7 +23,7 @@ fn with<T: Default + serde::Serialize>(fields: Value) -> Value {
 
 /// Returns three healthy nodes, of which a leads.
 fn healthy() -> Cluster {
-    use quorate_client::api::*;
+    use quorate_api::*;
     let voters = ["a", "b", "c"].map(|node| json!({ "node_id": node, "votes": true, "lag": 0 }));
     let owners = ["a", "b", "c"].map(|node| LayoutOwner { node_id: node.into(), ..LayoutOwner::default() });
     let storage = with::<StorageStatus>(json!({ "free_bytes": 50_u64 << 30, "full": false }));
@@ -72,8 +72,7 @@ impl Cluster {
 
     fn minority(self) -> Self {
         let all = json!({ "ring_percent": 100.0, "keys": 50 });
-        let affected =
-            with::<quorate_client::api::AffectedKeys>(json!({ "reads_refused": all, "writes_refused": all }));
+        let affected = with::<quorate_api::AffectedKeys>(json!({ "reads_refused": all, "writes_refused": all }));
         self.dead("b")
             .dead("c")
             .set("affected", affected)

@@ -5,7 +5,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use gloo::timers::callback::Interval;
-use quorate_client::api::{ReplicasResponse, VectorClock};
+use quorate_api::{ReplicasResponse, VectorClock};
 use yew::platform::time::sleep;
 use yew::prelude::*;
 

@@ -2,7 +2,7 @@
 
 use std::cmp::Ordering;
 
-use quorate_client::api::MemberHealth;
+use quorate_api::MemberHealth;
 
 use crate::dashboard::health::availability::RaftGroup;
 use crate::dashboard::health::report::{NodeState, Report, build, is_low_on_space, storage};

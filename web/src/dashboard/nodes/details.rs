@@ -1,6 +1,6 @@
 //! The details of one node: all that it reported, its charts, and its place in the layout.
 
-use quorate_client::api::MemberHealth;
+use quorate_api::MemberHealth;
 use yew::prelude::*;
 
 use super::columns::{Column, Row};

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use quorate_client::api::{LayoutChanges, LayoutResponse, ReplicationChange};
+use quorate_api::{LayoutChanges, LayoutResponse, ReplicationChange};
 use quorate_core::config::Replication;
 use quorate_core::id::Zone;
 
@@ -61,7 +61,7 @@ impl Edits {
 
 #[cfg(test)]
 mod tests {
-    use quorate_client::api::LayoutOwner;
+    use quorate_api::LayoutOwner;
     use serde_json::json;
 
     use super::*;

@@ -1,7 +1,7 @@
 //! The layout panel: edits weights, zones and the replication, removes nodes, previews and applies the change, and
 //! follows rebalancing.
 
-use quorate_client::api::{LayoutChanges, LayoutOwner, LayoutResponse, LayoutVersionResponse, PlanDetails};
+use quorate_api::{LayoutChanges, LayoutOwner, LayoutResponse, LayoutVersionResponse, PlanDetails};
 use quorate_core::limits::REPLICATION_MAX;
 use yew::prelude::*;
 

@@ -1,6 +1,6 @@
 //! The preview of a layout change: each node's share before and after, and the data that would move.
 
-use quorate_client::api::{PlanDetails, PlanNode, PlanTransfer};
+use quorate_api::{PlanDetails, PlanNode, PlanTransfer};
 use yew::prelude::*;
 
 use super::columns::natural;

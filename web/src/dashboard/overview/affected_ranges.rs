@@ -1,6 +1,6 @@
 //! Shows the ranges of the ring whose keys are unavailable.
 
-use quorate_client::api::{AffectedKeys, AffectedRange};
+use quorate_api::{AffectedKeys, AffectedRange};
 use yew::prelude::*;
 
 /// The number of positions on the ring.

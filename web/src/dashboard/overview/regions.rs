@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use quorate_client::api::RegionHealth;
+use quorate_api::RegionHealth;
 use yew::prelude::*;
 
 use crate::dashboard::grid::grid;

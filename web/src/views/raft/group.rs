@@ -1,6 +1,6 @@
 //! `Group`: the Raft members, running or not, joined with what the simulator has observed of them.
 
-use quorate_client::api::NodeState;
+use quorate_api::NodeState;
 use quorate_core::id::NodeId;
 use quorate_core::view::{
     CampaignView, ContentView, ElectionTimerView, EntryView, OperationView, ProcessState, RaftActivityView,

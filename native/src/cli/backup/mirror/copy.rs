@@ -5,7 +5,7 @@ use std::ops::Bound::{self, Excluded, Included, Unbounded};
 
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use hyper::StatusCode;
-use quorate_client::api::{FeedEntry, ListResponse};
+use quorate_api::{FeedEntry, ListResponse};
 use quorate_client::raw::{Request, parse};
 use quorate_client::{Error, WriteOptions};
 use quorate_core::id::Key;

@@ -11,7 +11,7 @@ use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
 use clap::Args;
-use quorate_client::api::{FeedEntry, FeedResponse};
+use quorate_api::{FeedEntry, FeedResponse};
 use quorate_client::raw::parse;
 use quorate_client::transport::Response;
 use quorate_client::{Error, ErrorKind};

@@ -17,7 +17,7 @@ use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
 use futures_util::{Stream, StreamExt as _, stream};
 use hyper::StatusCode;
-use quorate_client::api::{
+use quorate_api::{
     QueryHealth, QueryReply, QueryRequest, QueryResponse, QueryTargets, UserEventMessage, UserEventRequest,
     UserEventResponse,
 };

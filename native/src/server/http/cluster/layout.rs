@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use axum::extract::{Request, State};
 use axum::response::Response;
-use quorate_client::api::{
+use quorate_api::{
     LayoutDetails, LayoutForceRequest, LayoutOwner, LayoutProgress, LayoutReplication, LayoutResponse,
     LayoutVersionResponse, OwnerDetails, PlanBasis, PlanDetails, PlanNode, PlanResponse, PlanTransfer,
     RebalancingStatus,

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::num::NonZeroU16;
 use std::time::Duration;
 
-use quorate_client::api::{LayoutChanges, ReplicationChange};
+use quorate_api::{LayoutChanges, ReplicationChange};
 use quorate_core::config::{Replication, Strategy};
 use quorate_core::id::{NodeId, Region, Zone};
 use quorate_core::layout::{Change, ChangeError, ChangeSet, ExclusionReason, PlanError, RegionChange, RegionError};

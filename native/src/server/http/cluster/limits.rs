@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use axum::extract::State;
 use axum::response::Response;
-use quorate_client::api::LimitsResponse;
+use quorate_api::LimitsResponse;
 
 use crate::server::http::App;
 use crate::server::http::common::response;

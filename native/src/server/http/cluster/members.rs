@@ -6,9 +6,7 @@ use std::sync::Arc;
 use axum::extract::{Request, State};
 use axum::response::Response;
 use hyper::StatusCode;
-use quorate_client::api::{
-    ClusterMember, ClusterMembersResponse, LeaveResponse, MemberChangeRequest, MemberChangeResponse,
-};
+use quorate_api::{ClusterMember, ClusterMembersResponse, LeaveResponse, MemberChangeRequest, MemberChangeResponse};
 use quorate_core::id::{Address, NodeId};
 use quorate_core::layout::Role;
 use quorate_core::membership::Member;

@@ -1,7 +1,7 @@
 //! What a change of the replication or the regions weakens and what would stall it, in sentences for the plan.
 
 use futures_util::future::join_all;
-use quorate_client::api::StatusResponse;
+use quorate_api::StatusResponse;
 use quorate_core::config::Replication;
 use quorate_core::id::Region;
 use quorate_core::layout::Layout;

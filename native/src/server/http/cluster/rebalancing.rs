@@ -1,6 +1,6 @@
 //! The nodes that a rebalancing waits for, as the layout and the status report them.
 
-use quorate_client::api::RebalancingStatus;
+use quorate_api::RebalancingStatus;
 use quorate_core::layout::LayoutSnapshot;
 
 use crate::server::http::common::convert::strings;

@@ -2,7 +2,7 @@
 //! They are probed over HTTP, where they respond even if they reject this node as a peer.
 
 use futures_util::future::join_all;
-use quorate_client::api::LivenessResponse;
+use quorate_api::LivenessResponse;
 use quorate_client::transport::PROBE;
 use quorate_core::id::{Address, NodeId};
 use quorate_core::membership::MemberEntry;

@@ -3,7 +3,7 @@
 
 use std::fmt;
 
-use quorate_client::api::LayoutRisk;
+use quorate_api::LayoutRisk;
 use quorate_core::hash::Slice;
 use quorate_core::id::{NodeId, Region};
 use quorate_core::layout::Layout;

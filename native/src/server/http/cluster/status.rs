@@ -7,7 +7,7 @@ use std::time::Duration;
 use axum::extract::{Request, State};
 use axum::response::Response;
 use hyper::{HeaderMap, Uri};
-use quorate_client::api::{
+use quorate_api::{
     AntiEntropyStatus, ClusterSummary, CollectionBlocker, CollectionStatus, HintCounts, KeyConflict, LivenessResponse,
     MessageCounts, NodeWarning, OperationLogEntries, OperationLogEntry, ReadinessResponse, ReplicationStatus,
     RequestCounts, RingOwner, RingResponse, RingSummary, RingToken, StatusDetails, StatusResponse, StorageStatus,

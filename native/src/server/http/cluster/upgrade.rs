@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use axum::extract::State;
 use axum::response::Response;
-use quorate_client::api::{UpgradeNode, UpgradeResponse};
+use quorate_api::{UpgradeNode, UpgradeResponse};
 use quorate_core::cluster_version::ClusterVersion;
 use quorate_core::id::NodeId;
 use quorate_core::layout::Change;

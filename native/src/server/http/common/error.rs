@@ -5,7 +5,7 @@ use std::fmt;
 use axum::response::{IntoResponse, Response};
 use hyper::StatusCode;
 use hyper::header::{CONNECTION, HeaderValue, UPGRADE, WWW_AUTHENTICATE};
-use quorate_client::api::{ErrorBody, ErrorResponse, Sibling, StrongEntry};
+use quorate_api::{ErrorBody, ErrorResponse, Sibling, StrongEntry};
 use quorate_core::broadcast::RefusedError;
 use quorate_core::error::RequestError;
 use quorate_core::feed::FeedError;

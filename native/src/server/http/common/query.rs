@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use hyper::Uri;
 use percent_encoding::percent_decode_str;
-use quorate_client::api::TtlUnit;
+use quorate_api::TtlUnit;
 use quorate_core::id::Key;
 use quorate_core::limits;
 use quorate_core::shard::Quorum;

@@ -8,9 +8,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use hyper::header::{CONTENT_TYPE, HeaderName, HeaderValue};
 use hyper::{HeaderMap, StatusCode};
-use quorate_client::api::{
-    CrdtType, FallbackNode, ReadResponse, ReplicationResult, Sibling, StoredValue, WriteResponse,
-};
+use quorate_api::{CrdtType, FallbackNode, ReadResponse, ReplicationResult, Sibling, StoredValue, WriteResponse};
 use quorate_core::causality::{SiblingSet, Version, VersionVector};
 use quorate_core::change::is_redis_key;
 use quorate_core::error::{self, Responders};
@@ -25,7 +23,7 @@ use crate::epoch;
 use crate::server::observability::clocks::Clocks;
 
 /// The header that carries a causal context.
-pub(crate) const CONTEXT: HeaderName = HeaderName::from_static(quorate_client::api::CONTEXT);
+pub(crate) const CONTEXT: HeaderName = HeaderName::from_static(quorate_api::CONTEXT);
 /// The header with the remaining TTL in seconds, for responses that consist of the raw value.
 const TTL_HEADER: &str = "x-quorate-ttl-s";
 

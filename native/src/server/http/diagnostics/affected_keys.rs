@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use quorate_client::api::{AffectedKeys, AffectedRange, AffectedShare, UnderReplicatedKeys};
+use quorate_api::{AffectedKeys, AffectedRange, AffectedShare, UnderReplicatedKeys};
 use quorate_core::config::Replication;
 use quorate_core::hash::Slice;
 use quorate_core::id::NodeId;

@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 use axum::extract::{Request, State};
 use axum::response::Response;
 use futures_util::future::join_all;
-use quorate_client::api::{
+use quorate_api::{
     AffectedKeys, ClusterHealthResponse, Disagreement, HealthDetails, MemberHealth, MemberLag, MemberLoad, NodeWarning,
     RegionHealth, RegionStatus, StatusResponse, UnderReplicatedKeys, WithWarnings,
 };
@@ -247,7 +247,7 @@ fn disagreements(views: &[View]) -> Vec<Disagreement> {
 
 #[cfg(test)]
 mod tests {
-    use quorate_client::api::AffectedShare;
+    use quorate_api::AffectedShare;
     use serde_json::json;
 
     use super::*;

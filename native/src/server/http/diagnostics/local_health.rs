@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use quorate_client::api::{ClusterHealthResponse, LayoutResponse, RebalancingStatus, UpgradeResponse};
+use quorate_api::{ClusterHealthResponse, LayoutResponse, RebalancingStatus, UpgradeResponse};
 use quorate_core::hash::Slice;
 use quorate_core::id::NodeId;
 use quorate_core::layout::{LayoutSnapshot, Rings};

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use axum::extract::{Request, State};
 use axum::response::Response;
-use quorate_client::api::{MerkleCompareResponse, MerkleRange, MerkleTree, MerkleTreeNode, MerkleTreeResponse};
+use quorate_api::{MerkleCompareResponse, MerkleRange, MerkleTree, MerkleTreeNode, MerkleTreeResponse};
 use quorate_core::error::RequestError;
 use quorate_core::hash::{Position, Slice};
 use quorate_core::id::{Address, Key, NodeId};

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use axum::extract::State;
 use axum::response::Response;
-use quorate_client::api::RegionStatus;
+use quorate_api::RegionStatus;
 use quorate_core::cluster_version::ClusterVersion;
 use quorate_core::id::NodeId;
 use quorate_core::membership::State as MemberState;

@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 use axum::extract::{Request, State};
 use axum::response::Response;
 use futures_util::{StreamExt as _, stream};
-use quorate_client::api::HistoryResponse;
+use quorate_api::HistoryResponse;
 use quorate_core::shard::Shard;
 use quorate_core::view::LATENCY_BOUNDS_US;
 use tokio::time::{MissedTickBehavior, interval, timeout};

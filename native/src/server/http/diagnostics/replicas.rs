@@ -7,7 +7,7 @@ use std::sync::Arc;
 use axum::extract::{Request, State};
 use axum::response::Response;
 use futures_util::future::join_all;
-use quorate_client::api::{DotRange, LocalReplicaResponse, MergedValue, Replica, ReplicasResponse, encoded};
+use quorate_api::{DotRange, LocalReplicaResponse, MergedValue, Replica, ReplicasResponse, encoded};
 use quorate_core::causality;
 use quorate_core::hash::Position;
 use quorate_core::id::{Key, NodeId};

@@ -7,7 +7,7 @@ use axum::extract::{Request, State};
 use axum::response::Response;
 use hyper::StatusCode;
 use hyper::http::request::Parts;
-use quorate_client::api::{self, BatchOperation, BatchRequest, TtlUnit};
+use quorate_api::{self as api, BatchOperation, BatchRequest, TtlUnit};
 use quorate_core::error::RequestError;
 use quorate_core::event::OperationKind;
 use quorate_core::id::{Key, RequestKey};

@@ -9,7 +9,7 @@ use std::time::Duration;
 use axum::extract::{Request, State};
 use axum::response::Response;
 use futures_util::future::join_all;
-use quorate_client::api::{FeedEntry, FeedResponse, FeedStatus, KeyValues};
+use quorate_api::{FeedEntry, FeedResponse, FeedStatus, KeyValues};
 use quorate_core::feed::{Changes, Cursor, FeedWalk};
 use quorate_core::listing::{Detail, ListError, ListedKey, SortedRequest};
 use quorate_core::shard::Shard;

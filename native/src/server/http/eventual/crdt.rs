@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use axum::body::Body;
 use bytes::Bytes;
 use hyper::HeaderMap;
-use quorate_client::api::{ChangeRequest, CrdtType};
+use quorate_api::{ChangeRequest, CrdtType};
 use quorate_core::change::{Change, Edit, Expiry, Text};
 use quorate_core::id::{Key, RequestKey};
 use quorate_core::limits::CRDT_BYTES_MAX;

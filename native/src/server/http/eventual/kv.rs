@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use axum::extract::{Request, State};
 use axum::response::Response;
-use quorate_client::api::{KvSetRequest, KvStatsResponse};
+use quorate_api::{KvSetRequest, KvStatsResponse};
 use quorate_core::id::Key;
 
 use super::single_key::json_value;

@@ -10,7 +10,7 @@ use axum::response::Response;
 use futures_util::StreamExt as _;
 use futures_util::stream;
 use hyper::http::request::Parts;
-use quorate_client::api::{DeletePrefixResponse, KeySummary, KeyValues, ListItem, ListResponse};
+use quorate_api::{DeletePrefixResponse, KeySummary, KeyValues, ListItem, ListResponse};
 use quorate_core::hash::Position;
 use quorate_core::id::NodeId;
 use quorate_core::layout::Rings;

@@ -3,7 +3,7 @@
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
-use quorate_client::api::SiblingReport;
+use quorate_api::SiblingReport;
 
 use crate::epoch;
 use crate::server::operations::OperationLog;

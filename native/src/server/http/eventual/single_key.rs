@@ -11,7 +11,7 @@ use bytes::Bytes;
 use hyper::HeaderMap;
 use hyper::header::{ACCEPT, CONTENT_TYPE, HeaderName};
 use hyper::http::request::Parts;
-use quorate_client::api::{CrdtType, KvSetRequest, StoredValue, WriteResponse};
+use quorate_api::{CrdtType, KvSetRequest, StoredValue, WriteResponse};
 use quorate_core::causality::Version;
 use quorate_core::error::RequestError;
 use quorate_core::event::OperationKind;

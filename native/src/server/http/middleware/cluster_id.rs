@@ -2,7 +2,7 @@
 
 use hyper::HeaderMap;
 use hyper::header::{AUTHORIZATION, HeaderName, HeaderValue};
-use quorate_client::api::{CLUSTER, FORMER_CLUSTER};
+use quorate_api::{CLUSTER, FORMER_CLUSTER};
 use quorate_client::transport::ClusterPin;
 use quorate_core::cluster_version::ClusterVersion;
 use quorate_core::id::Address;

@@ -5,7 +5,7 @@ use hyper::HeaderMap;
 use hyper::header::{HeaderName, HeaderValue};
 
 /// The header name, in lower case.
-pub(crate) const HEADER: HeaderName = HeaderName::from_static(quorate_client::api::LAYOUT);
+pub(crate) const HEADER: HeaderName = HeaderName::from_static(quorate_api::LAYOUT);
 
 /// Adds the layout version to the response if the client sent a different one.
 pub(crate) fn add_header(request: &HeaderMap, response: &mut HeaderMap, version: u64) {

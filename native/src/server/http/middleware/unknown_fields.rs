@@ -10,7 +10,7 @@ use hyper::header::HeaderValue;
 use hyper::http::Extensions;
 use hyper::{HeaderMap, Method, Uri};
 use percent_encoding::percent_decode_str;
-use quorate_client::api::encoded;
+use quorate_api::encoded;
 use serde::de::{DeserializeSeed, Deserializer, Error, IgnoredAny, MapAccess, SeqAccess, Visitor};
 
 use super::{audit, headers};

@@ -6,7 +6,7 @@ use std::sync::OnceLock;
 use axum::body::Body;
 use axum::response::Response;
 use hyper::header::{CONTENT_TYPE, HeaderValue};
-use quorate_client::api::ErrorResponse;
+use quorate_api::ErrorResponse;
 use schemars::SchemaGenerator;
 use serde_json::{Map, Value, json};
 

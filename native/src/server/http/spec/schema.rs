@@ -1,4 +1,4 @@
-//! The JSON schemas of the types in `quorate_client::api`, and the fields of a request body that a schema allows.
+//! The JSON schemas of the types in `quorate_api`, and the fields of a request body that a schema allows.
 
 use std::sync::Arc;
 

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use axum::extract::{Request, State};
 use axum::response::Response;
-use quorate_client::api::StrongAdvanceResponse;
+use quorate_api::StrongAdvanceResponse;
 use quorate_core::transaction::{Revision, StrongQuery, StrongResponse};
 
 use crate::server::http::App;

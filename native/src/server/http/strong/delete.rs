@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 use axum::extract::{Request, State};
 use axum::response::Response;
 use bytes::Bytes;
-use quorate_client::api::StrongDeletePrefixResponse;
+use quorate_api::StrongDeletePrefixResponse;
 use quorate_core::limits;
 use quorate_core::transaction::{
     KeyPage, KeyRange, Op, OpResult, ReadConsistency, ResponsePayload, StrongError, StrongKey, StrongQuery,

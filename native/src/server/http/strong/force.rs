@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use axum::extract::{Request, State};
 use axum::response::Response;
-use quorate_client::api::{StrongForceRequest, StrongForceResponse, StrongReplica};
+use quorate_api::{StrongForceRequest, StrongForceResponse, StrongReplica};
 use quorate_core::id::NodeId;
 use quorate_core::transaction::{ResponsePayload, Revision, StrongQuery, StrongResponse};
 

@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 use axum::extract::{Request, State};
 use axum::response::Response;
 use bytes::Bytes;
-use quorate_client::api::{KeySummary, StrongListResponse};
+use quorate_api::{KeySummary, StrongListResponse};
 use quorate_core::transaction::{
     KeyPage, KeyRange, ReadConsistency, ResponsePayload, Revision, Stored, StrongError, StrongKey, StrongQuery,
     StrongResponse,

@@ -20,7 +20,7 @@ use axum::response::{IntoResponse as _, Response};
 use hyper::header::{ETAG, HeaderValue, TRANSFER_ENCODING};
 use hyper::http::request::Parts;
 use hyper::{HeaderMap, StatusCode};
-use quorate_client::api::{StrongDeleteResponse, StrongPutResponse};
+use quorate_api::{StrongDeleteResponse, StrongPutResponse};
 use quorate_core::change::CrdtType;
 use quorate_core::error::RequestError;
 use quorate_core::id::Key;

@@ -2,7 +2,7 @@
 
 use std::borrow::Cow;
 
-use quorate_client::api::{StoredValue, StrongEntry, TransactionResult};
+use quorate_api::{StoredValue, StrongEntry, TransactionResult};
 use quorate_core::transaction::{OpResult, Stored, StrongKey};
 
 use crate::server::http::common::response::stored_value;

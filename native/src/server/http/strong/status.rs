@@ -5,7 +5,7 @@ use std::sync::Arc;
 use axum::extract::State;
 use axum::response::Response;
 use hyper::{HeaderMap, Uri};
-use quorate_client::api::{StrongLogResponse, StrongMember, StrongSettings, StrongStatusDetails, StrongStatusResponse};
+use quorate_api::{StrongLogResponse, StrongMember, StrongSettings, StrongStatusDetails, StrongStatusResponse};
 use quorate_core::limits;
 use quorate_core::raft::{Index, RaftSettings};
 use quorate_core::strong::{RaftMemberStatus, StrongStatus};

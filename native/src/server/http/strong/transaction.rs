@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use axum::extract::{Request, State};
 use axum::response::Response;
-use quorate_client::api::{
+use quorate_api::{
     TRANSACTION_STEPS_MAX, TransactionCondition, TransactionRequest, TransactionResponse, TransactionStep, TtlUnit,
 };
 use quorate_core::id::Key;

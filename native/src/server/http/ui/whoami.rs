@@ -6,7 +6,7 @@ use axum::extract::State;
 use axum::response::Response;
 use hyper::header::{HeaderValue, ORIGIN};
 use hyper::{HeaderMap, Uri};
-use quorate_client::api::WhoamiResponse;
+use quorate_api::WhoamiResponse;
 
 use crate::server::config::Origin;
 use crate::server::http::App;

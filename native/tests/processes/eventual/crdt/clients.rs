@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use quorate_client::api::CrdtType;
+use quorate_api::CrdtType;
 use quorate_client::{Change, Client, Error, ErrorKind, Quorum, WriteOptions};
 
 use crate::support::{Cluster, Node, outcome, quorate};

@@ -1,6 +1,6 @@
 //! Changes and reads over HTTP.
 
-use quorate_client::api::{StoredValue, WriteResponse};
+use quorate_api::{StoredValue, WriteResponse};
 use serde_json::{Value, json};
 
 use super::{change, replace};

@@ -4,7 +4,7 @@ use std::process::Command;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-use quorate_client::api::CrdtType;
+use quorate_api::CrdtType;
 use quorate_client::{Change, Client, Value};
 use quorate_local::Process;
 use serde_json::json;

@@ -6,7 +6,7 @@ use std::path::Path;
 
 use axum::http::{StatusCode, Uri};
 use axum::{Json, Router};
-use quorate_client::api::StrongStatusResponse;
+use quorate_api::StrongStatusResponse;
 use serde_json::{Value, json};
 use tempfile::TempDir;
 use tokio::net::TcpListener;
@@ -68,7 +68,7 @@ fn faulty_node(uri: &Uri) -> (StatusCode, Value) {
     let has = |part: &str| uri.query().unwrap_or_default().contains(part);
     match uri.path() {
         "/api/v1/strong/status" => not_ready("not a member yet"),
-        "/api/v1/ring" => (StatusCode::OK, json!(quorate_client::api::RingResponse::default())),
+        "/api/v1/ring" => (StatusCode::OK, json!(quorate_api::RingResponse::default())),
         "/api/v1/strong/list" if has("from=&") => strong(1, "a", Some("b")),
         "/api/v1/strong/list" if has("at=1&") => error(StatusCode::GONE, "compacted", None),
         "/api/v1/strong/list" if has("from=b&") => strong(2, "b", Some("c")),

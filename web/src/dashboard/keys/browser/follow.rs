@@ -4,7 +4,7 @@ use std::cell::RefCell;
 use std::rc::Rc;
 use std::time::Duration;
 
-use quorate_client::api::{FeedEntry, FeedResponse, FeedStatus, StatusDetails, encoded};
+use quorate_api::{FeedEntry, FeedResponse, FeedStatus, StatusDetails, encoded};
 use yew::platform::time::sleep;
 use yew::prelude::*;
 

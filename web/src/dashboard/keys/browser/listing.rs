@@ -1,6 +1,6 @@
 //! One page of the key list, which grows as the responses of a scan arrive.
 
-use quorate_client::api::{
+use quorate_api::{
     BATCH, BatchResponse, KeySummary, ListResponse, ReadResponse, StrongEntry, StrongListResponse, encoded,
 };
 use quorate_core::id::Key;
@@ -85,7 +85,7 @@ impl Listing {
                 key: key.into(),
                 value_count: snapshot.versions.len(),
                 bytes: snapshot.versions.iter().map(|version| version.value.bytes.len() as u64).sum(),
-                crdt_type: quorate_client::api::CrdtType::of(&newest.value.content_type),
+                crdt_type: quorate_api::CrdtType::of(&newest.value.content_type),
                 content_type: Some(newest.value.content_type.clone()),
                 ttl_s: newest.ttl_s,
             };

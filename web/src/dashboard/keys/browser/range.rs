@@ -2,7 +2,7 @@
 
 use std::fmt::Write as _;
 
-use quorate_client::api::encoded;
+use quorate_api::encoded;
 use yew::prelude::*;
 
 use crate::platform::browser::value_of;

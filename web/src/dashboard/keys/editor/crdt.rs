@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use quorate_client::api::CrdtType;
+use quorate_api::CrdtType;
 use serde_json::value::RawValue;
 use yew::prelude::*;
 

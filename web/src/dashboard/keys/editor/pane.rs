@@ -1,6 +1,6 @@
 //! Renders the open key: its heading, notices, value and buttons.
 
-use quorate_client::api::CrdtType;
+use quorate_api::CrdtType;
 use yew::prelude::*;
 
 use super::crdt::CrdtEditor;

@@ -2,7 +2,7 @@
 
 use std::rc::Rc;
 
-use quorate_client::api::{Replica, ReplicasResponse, encoded};
+use quorate_api::{Replica, ReplicasResponse, encoded};
 use yew::prelude::*;
 
 use crate::dashboard::grid::grid;

@@ -1,6 +1,6 @@
 //! The curl commands that read and write a key. They take the token from the environment. Pure.
 
-use quorate_client::api::{DATA, STRONG_DATA, encoded};
+use quorate_api::{DATA, STRONG_DATA, encoded};
 
 use super::json;
 use super::name::Name;

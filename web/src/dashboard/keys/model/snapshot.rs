@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use quorate_client::api::CrdtType;
+use quorate_api::CrdtType;
 
 use super::value::Value;
 use crate::text::format;

@@ -5,7 +5,7 @@ use std::rc::Rc;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use quorate_client::api::{CrdtType, StoredValue};
+use quorate_api::{CrdtType, StoredValue};
 use quorate_collection::{Element, Kind, decode, encode_score};
 
 use super::escape::quoted;

@@ -1,6 +1,6 @@
 //! Reads one key. The key is sent in the query, because a browser removes the keys `.` and `..` from a path.
 
-use quorate_client::api::{FeedEntry, ReadResponse, StoredValue, StrongEntry, StrongListResponse, encoded};
+use quorate_api::{FeedEntry, ReadResponse, StoredValue, StrongEntry, StrongListResponse, encoded};
 
 use crate::dashboard::http::{Error, Request};
 use crate::dashboard::keys::model::clock::now_ms;

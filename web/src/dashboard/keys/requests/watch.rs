@@ -4,7 +4,7 @@ use std::cell::Cell;
 use std::rc::Rc;
 
 use gloo::timers::callback::Timeout;
-use quorate_client::api::{StoredValue, WatchEvent, encoded};
+use quorate_api::{StoredValue, WatchEvent, encoded};
 
 use crate::dashboard::http::{Error, Request};
 use crate::dashboard::keys::model::value::Value;

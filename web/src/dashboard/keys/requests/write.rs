@@ -6,7 +6,7 @@
 
 use std::rc::Rc;
 
-use quorate_client::api::{BATCH, BatchResponse, TransactionResponse};
+use quorate_api::{BATCH, BatchResponse, TransactionResponse};
 use serde::de::IgnoredAny;
 use serde_json::json;
 

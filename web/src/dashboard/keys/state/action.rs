@@ -1,6 +1,6 @@
 //! What the user can do with an open key.
 
-use quorate_client::api::CrdtType;
+use quorate_api::CrdtType;
 use yew::{Callback, KeyboardEvent};
 
 use crate::dashboard::keys::model::draft::{Draft, Ttl};

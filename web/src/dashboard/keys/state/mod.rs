@@ -5,7 +5,7 @@ pub(super) mod unsaved;
 
 use std::rc::Rc;
 
-use quorate_client::api::CrdtType;
+use quorate_api::CrdtType;
 
 use self::action::Prompt;
 use super::model::clock::time_text;

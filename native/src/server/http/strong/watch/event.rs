@@ -4,7 +4,7 @@ use std::collections::HashMap;
 use std::sync::{Arc, Weak};
 
 use bytes::Bytes;
-use quorate_client::api::WatchChange;
+use quorate_api::WatchChange;
 use quorate_core::transaction::{Revision, Stored, StrongError, StrongKey};
 
 use crate::server::http::common::response::json_text;
@@ -142,7 +142,7 @@ impl Encoder {
 
 #[cfg(test)]
 mod tests {
-    use quorate_client::api::WatchEvent;
+    use quorate_api::WatchEvent;
     use quorate_core::value::Value;
 
     use super::*;

@@ -1,7 +1,9 @@
-//! The HTTP API: one type for each JSON request and response body, with the paths and header names. The server, this
+//! The HTTP API: one type for each JSON request and response body, with the paths and header names. The server, the
 //! client and `/openapi.json` all use these types, and their doc comments are the descriptions in that document.
 //!
 //! Nodes may add fields in later releases, so responses accept unknown fields.
+
+#![forbid(unsafe_code)]
 
 mod batch;
 mod clock;
