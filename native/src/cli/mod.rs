@@ -23,6 +23,7 @@ use clap::builder::{PathBufValueParser, Resettable, TypedValueParser as _};
 use clap::{Args, CommandFactory as _, FromArgMatches as _, Parser, Subcommand};
 use clap_complete::Shell;
 use futures_util::TryFutureExt as _;
+use quorate_storage::{self as storage, OpenError};
 
 use self::bench::BenchArguments;
 use self::commands::ClientCommand;
@@ -36,7 +37,6 @@ use crate::server::page;
 use crate::server::process::reload::Reloads;
 use crate::server::process::signals::{self, ReloadSignals};
 use crate::server::serve::{self, ServeError};
-use crate::server::storage::{self, OpenError};
 
 /// The exit code for a usage error.
 const USAGE: u8 = 2;
@@ -257,7 +257,7 @@ fn repair(data_dir: &Path) -> ExitCode {
 }
 
 fn serve_node(arguments: ServeArguments) -> ExitCode {
-    let mut builder = crate::server::process::blocking::runtime_builder();
+    let mut builder = quorate_storage::blocking::runtime_builder();
     builder.thread_name("io-worker").on_thread_park(crate::server::process::yielding::yield_if_quick);
     let runtime = match builder.worker_threads(config::connection_threads()).enable_all().build() {
         Ok(runtime) => runtime,

@@ -9,7 +9,6 @@ pub mod http;
 pub mod limits;
 mod listener;
 mod memory;
-mod number_map;
 pub mod observability;
 pub mod operations;
 mod outbound;
@@ -20,11 +19,5 @@ mod redis;
 pub mod runtime;
 pub mod security;
 pub mod serve;
-pub mod storage;
 #[cfg(any(test, fuzzing))]
 pub mod untrusted;
-
-/// Locks a mutex. Poisoning is ignored, because a panic ends the process.
-fn locked<T>(mutex: &std::sync::Mutex<T>) -> std::sync::MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(std::sync::PoisonError::into_inner)
-}

@@ -11,13 +11,13 @@ use quorate_core::change::CrdtType;
 use quorate_core::event::OperationKind;
 use quorate_core::id::{Key, NodeId};
 use quorate_core::value::Value;
+use quorate_storage::Store;
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 use sha2::{Digest as _, Sha256};
 
 use crate::epoch;
 use crate::server::observability::clocks::Clocks;
-use crate::server::storage::Store;
 
 /// Most entries retained.
 const ENTRIES_MAX: usize = 1_000;
@@ -352,9 +352,9 @@ fn fingerprint(key: &Key, clocks: &Clocks) -> String {
 #[cfg(test)]
 mod tests {
     use quorate_core::value::ContentType;
+    use quorate_storage::{CacheSize, Durability, StorageKind};
 
     use super::*;
-    use crate::server::config::{Durability, StorageKind};
 
     fn log(store: &Store) -> OperationLog {
         OperationLog::open("node-1".parse().expect("good"), store.clone()).expect("starts")
@@ -369,7 +369,7 @@ mod tests {
     #[test]
     fn the_last_thousand_entries_survive_a_restart_and_ids_continue() {
         let directory = tempfile::tempdir().expect("a directory");
-        let store = Store::open(directory.path(), StorageKind::Lsm, Durability::Sync).expect("opens");
+        let store = Store::open(directory.path(), StorageKind::Lsm, Durability::Sync, CacheSize::MIN).expect("opens");
         let first = log(&store);
         for _ in 0..2_500 {
             add(&first, "k", Some(&Value::json("1")), 1);

@@ -11,9 +11,9 @@ use hyper::http::request::Builder;
 use hyper::{Method, Request};
 use hyper_util::rt::TokioIo;
 use quorate_client::transport::{ConnectionError, connect};
+use quorate_storage::locked;
 
 use crate::server::config::Remote;
-use crate::server::locked;
 
 /// The most characters of an error response that are quoted.
 const QUOTED_CHARS_MAX: usize = 200;

@@ -6,9 +6,9 @@ use std::path::PathBuf;
 
 use clap::Args;
 use quorate_core::id::ClusterName;
+use quorate_storage as storage;
 
 use super::ownership::confirm;
-use crate::server::storage;
 
 /// The arguments of `quorate fork`. None is read from the environment, which may describe the original.
 #[derive(Args, Debug)]

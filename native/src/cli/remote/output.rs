@@ -4,11 +4,11 @@ use std::io;
 
 use quorate_api::ErrorBody;
 pub(crate) use quorate_api::encoded;
+use quorate_client::transport::Response;
 use serde::de::DeserializeOwned;
 
 use super::arguments::ClientArguments;
 use super::error::ClientError;
-use quorate_client::transport::Response;
 
 /// Writes a response to `out`, as JSON or as human-readable text.
 pub(crate) fn show<T: DeserializeOwned>(

@@ -1,6 +1,5 @@
 //! A node's configuration: flags, environment variables and a file, in that order of precedence.
 
-mod cache_size;
 mod integrations;
 mod live;
 mod options;
@@ -12,10 +11,9 @@ mod units;
 mod urls;
 mod variables;
 
-pub use cache_size::CacheSize;
 pub(crate) use integrations::{JwtSettings, RegistrySettings};
 pub use live::{Running, Sources};
-pub use options::{LogFormat, Options, PeerCompression, StorageCompression, StorageKind};
+pub use options::{LogFormat, Options, PeerCompression, StorageCompression};
 pub use pages::PageRights;
 pub(crate) use remote::Remote;
 pub(crate) use settings::{REDIS_EVENTUAL_PORT_TAG, REDIS_PORT_TAG, is_self};
@@ -23,7 +21,7 @@ pub use settings::{Settings, SettingsError, TlsFiles, connection_threads};
 pub use sources::{SourceError, from_environment, from_file};
 pub(crate) use sources::{environment_warnings, with_normalized_lists};
 pub(crate) use units::parse_strategy;
-pub use units::{Durability, DurationSetting, Endpoint, Origin, Size, Timeout, UnitError};
+pub use units::{DurationSetting, Endpoint, Origin, Size, Timeout, UnitError};
 pub(crate) use units::{list_items, parse_endpoint};
 pub(crate) use urls::RegistryKind;
 pub use urls::{DiscoveryService, HttpUrl};

@@ -5,37 +5,30 @@ use std::net::IpAddr;
 use std::path::PathBuf;
 
 use clap::builder::NonEmptyStringValueParser;
+use clap::builder::{PossibleValue, PossibleValuesParser, TypedValueParser};
 use clap::{Args, ValueEnum};
 use quorate_core::config::{Placement, Strategy};
 use quorate_core::id::{ClusterName, EventName, NodeId, Region, Zone};
+use quorate_storage::{Durability, StorageKind};
 
 use super::units::{
-    Durability, DurationSetting, Endpoint, Origin, Size, Timeout, parse_bool, parse_endpoint, parse_ip, parse_ratio,
-    parse_strategy, parse_tag,
+    DurationSetting, Endpoint, Origin, Size, Timeout, parse_bool, parse_durability, parse_endpoint, parse_ip,
+    parse_ratio, parse_strategy, parse_tag,
 };
 use super::urls::{DiscoveryService, HttpUrl, parse_query_handler};
 
-/// The storage engine.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-pub enum StorageKind {
-    /// On disk, in a log-structured merge tree.
-    Lsm,
-    /// On disk, in one file of copy-on-write B-trees.
-    Btree,
-    /// In memory only: data is lost on restart.
-    Memory,
-}
-
-impl StorageKind {
-    /// Returns the name used on the command line.
-    #[must_use]
-    pub const fn as_str(self) -> &'static str {
-        match self {
-            Self::Lsm => "lsm",
-            Self::Btree => "btree",
-            Self::Memory => "memory",
-        }
-    }
+/// Returns the parser of `--storage`, which also describes each value in the help.
+fn storage_kinds() -> impl TypedValueParser<Value = StorageKind> {
+    const KINDS: [(StorageKind, &str); 3] = [
+        (StorageKind::Lsm, "On disk, in a log-structured merge tree"),
+        (StorageKind::Btree, "On disk, in one file of copy-on-write B-trees"),
+        (StorageKind::Memory, "In memory only: data is lost on restart"),
+    ];
+    let values = KINDS.map(|(kind, help)| PossibleValue::new(kind.as_str()).help(help));
+    PossibleValuesParser::new(values).map(|name| {
+        let found = KINDS.into_iter().find(|(kind, _)| name.eq_ignore_ascii_case(kind.as_str()));
+        found.expect("the parser admits only these names").0
+    })
 }
 
 /// The peers whose traffic is compressed.
@@ -202,10 +195,10 @@ pub struct Options {
     /// Point at which a write is acknowledged. sync: after an fsync, shared by concurrent writes. interval:DURATION:
     /// once the operating system has it, with an fsync at that interval. os: once the operating system has it, with no
     /// fsync until shutdown [default: sync]
-    #[arg(long, value_name = "sync|interval:DURATION|os")]
+    #[arg(long, value_name = "sync|interval:DURATION|os", value_parser = parse_durability)]
     pub durability: Option<Durability>,
     /// Storage engine [default: lsm]
-    #[arg(long, value_enum, ignore_case = true)]
+    #[arg(long, value_parser = storage_kinds(), ignore_case = true)]
     pub storage: Option<StorageKind>,
     /// Compression of stored rows of 512 bytes or more; can be changed on existing data [default: none]
     #[arg(long, value_enum, ignore_case = true)]

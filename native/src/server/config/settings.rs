@@ -12,12 +12,12 @@ use quorate_core::id::{Address, NodeId, Region};
 use quorate_core::limits;
 use quorate_core::membership::Member;
 use quorate_core::raft::{RaftSettings, RaftSettingsError};
+use quorate_storage::{CacheSize, Durability, StorageKind};
 
-use super::CacheSize;
 use super::integrations::Integrations;
-use super::options::{LogFormat, Options, PeerCompression, StorageCompression, StorageKind};
+use super::options::{LogFormat, Options, PeerCompression, StorageCompression};
 use super::pages::PageRights;
-use super::units::{Durability, DurationSetting, Origin, Timeout};
+use super::units::{DurationSetting, Origin, Timeout};
 use super::urls::DiscoveryService;
 use crate::server::limits::{CLIENT_MEMORY_DEFAULT, CLIENT_MEMORY_MIN, Shares};
 use crate::server::process::memory;

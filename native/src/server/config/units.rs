@@ -1,6 +1,5 @@
 //! Parsers for durations, sizes, addresses and other option values.
 
-use std::fmt;
 use std::net::IpAddr;
 use std::str::FromStr;
 use std::time::Duration;
@@ -8,6 +7,7 @@ use std::time::Duration;
 use quorate_client::transport::{self, EndpointError, plain_host};
 use quorate_core::config::Strategy;
 use quorate_core::id::Address;
+use quorate_storage::Durability;
 
 /// A duration such as `200ms`, `1s` or `1m 30s`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -16,18 +16,6 @@ pub struct DurationSetting(pub Duration);
 /// A timeout: a duration, or `never`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Timeout(pub Option<Duration>);
-
-/// The point at which a write is acknowledged.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Durability {
-    /// After an fsync, which concurrent writes share.
-    Sync,
-    /// Once the operating system has the write, so it survives a process crash. An fsync at this interval, from 1 ms to
-    /// 1 h, makes it survive a power failure.
-    Interval(Duration),
-    /// Once the operating system has the write. Data is fsynced only at shutdown.
-    Os,
-}
 
 /// A size such as `512KiB`, `1MiB` or `4096`, in bytes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -139,31 +127,21 @@ impl FromStr for Timeout {
     }
 }
 
-impl FromStr for Durability {
-    type Err = UnitError;
-
-    fn from_str(text: &str) -> Result<Self, UnitError> {
-        match text {
-            "sync" => Ok(Self::Sync),
-            "os" => Ok(Self::Os),
-            _ => {
-                let duration = text
-                    .strip_prefix("interval:")
-                    .and_then(|duration| duration.parse().ok())
-                    .map(|DurationSetting(duration)| duration);
-                let allowed = Duration::from_millis(1)..=Duration::from_secs(3_600);
-                duration.filter(|duration| allowed.contains(duration)).map(Self::Interval).ok_or(UnitError::Durability)
-            }
-        }
-    }
-}
-
-impl fmt::Display for Durability {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Sync => f.write_str("sync"),
-            Self::Interval(duration) => write!(f, "interval:{}", humantime::format_duration(*duration)),
-            Self::Os => f.write_str("os"),
+/// Parses `sync`, `os` or `interval:DURATION`.
+pub(super) fn parse_durability(text: &str) -> Result<Durability, UnitError> {
+    match text {
+        "sync" => Ok(Durability::Sync),
+        "os" => Ok(Durability::Os),
+        _ => {
+            let duration = text
+                .strip_prefix("interval:")
+                .and_then(|duration| duration.parse().ok())
+                .map(|DurationSetting(duration)| duration);
+            let allowed = Duration::from_millis(1)..=Duration::from_secs(3_600);
+            duration
+                .filter(|duration| allowed.contains(duration))
+                .map(Durability::Interval)
+                .ok_or(UnitError::Durability)
         }
     }
 }
@@ -385,11 +363,11 @@ mod tests {
     #[test]
     fn durability_round_trips_through_text() {
         for text in ["sync", "os", "interval:1s", "interval:1ms", "interval:1h", "interval:1m 30s"] {
-            assert_eq!(text.parse::<Durability>().map(|durability| durability.to_string()).as_deref(), Ok(text));
+            assert_eq!(parse_durability(text).map(|durability| durability.to_string()).as_deref(), Ok(text));
         }
         for text in ["", "Sync", "never", "interval", "interval:", "interval:1", "interval:0s", "interval:61m", "os:1s"]
         {
-            assert_eq!(text.parse::<Durability>(), Err(UnitError::Durability), "{text:?}");
+            assert_eq!(parse_durability(text), Err(UnitError::Durability), "{text:?}");
         }
     }
 

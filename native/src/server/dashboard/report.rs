@@ -12,12 +12,12 @@ use quorate_core::merkle::DEPTH;
 use quorate_core::node::Node;
 use quorate_core::shard::Shard;
 use quorate_core::view::{LoadView, MemberView, MerkleView, NodeView, ProcessState, ReportView, VersionView};
+use quorate_storage::Store;
 
 use super::frame::Subscription;
 use crate::server::diagnosis::{self, roster};
 use crate::server::observability::metrics::Metrics;
 use crate::server::runtime::{NoResponse, Runtime};
-use crate::server::storage::Store;
 
 /// The interval between reports of a node's counters.
 const COUNTS_INTERVAL: Duration = Duration::from_secs(1);

@@ -14,10 +14,10 @@ use quorate_core::cluster_version::ClusterVersion;
 use quorate_core::node::Node;
 use quorate_core::shard::Shard;
 use quorate_core::strong::Strong;
+use quorate_storage::Store;
 
 use crate::server::config::Options;
 use crate::server::runtime::{NoResponse, Runtime};
-use crate::server::storage::Store;
 
 /// The time without progress after which a transfer is reported, as in the alert `QuorateTransferStalled`.
 const STALLED_AFTER: Duration = Duration::from_secs(300);

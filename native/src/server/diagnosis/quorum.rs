@@ -6,7 +6,7 @@ use quorate_core::layout::Active;
 use quorate_core::node::Node;
 use quorate_core::ring::Owner;
 
-use crate::server::storage::Store;
+use quorate_storage::Store;
 
 /// Describes the quorum that too few live owners are left for, if any. Requests need one under every active layout, so
 /// a removed owner counts until the rebalancing no longer waits for it.

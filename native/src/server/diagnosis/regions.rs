@@ -5,10 +5,10 @@ use quorate_core::id::{NodeId, Region};
 use quorate_core::membership::State;
 use quorate_core::node::Node;
 use quorate_core::shard::Shard;
+use quorate_storage::Store;
 
 use super::roster;
 use crate::server::runtime::{NoResponse, Runtime};
-use crate::server::storage::Store;
 
 /// The lag from which a region is reported, as in the alert `QuorateRegionLagging`.
 const LAGGING_AFTER_MS: u64 = 300_000;

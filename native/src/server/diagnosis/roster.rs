@@ -7,7 +7,7 @@ use quorate_core::id::Zone;
 use quorate_core::membership::{Counts, Member, MemberEntry, State};
 use quorate_core::node::Node;
 
-use crate::server::storage::Store;
+use quorate_storage::Store;
 
 /// Lists the members that have not been removed, each in the zone that is in effect.
 pub(crate) fn members(node: &Node<Store>) -> impl Iterator<Item = MemberEntry> {

@@ -8,9 +8,9 @@ use std::num::NonZeroU8;
 use quorate_core::config::{Replication, Strategies};
 use quorate_core::id::{NodeId, Region};
 use quorate_core::node::Node;
+use quorate_storage::Store;
 
 use crate::server::config::Options;
-use crate::server::storage::Store;
 
 const NOT_STANDALONE: &str = "--gossip false cuts this node off from the other owners of its cluster. Remove the \
                               setting, and run `quorate leave` before you use the node on its own";

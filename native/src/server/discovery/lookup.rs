@@ -9,12 +9,12 @@ use std::time::{Duration, Instant};
 use quorate_core::id::{Address, NodeId};
 use quorate_core::membership::Membership;
 use quorate_core::message::{Envelope, JoinRequest};
+use quorate_storage::locked;
 use tokio::runtime::Handle;
 
 use super::Reach;
 use super::registry::{Entry, Registry};
 use crate::server::config::Settings;
-use crate::server::locked;
 
 /// The most nodes whose state is remembered.
 const UNCLUSTERED_MAX: usize = 1_024;

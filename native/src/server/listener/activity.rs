@@ -110,8 +110,9 @@ impl Activity {
 
 #[cfg(test)]
 mod tests {
+    use quorate_storage::locked;
+
     use super::*;
-    use crate::server::locked;
 
     #[test]
     fn a_client_is_stalled_once_it_is_a_second_behind_the_minimum_rate() {

@@ -10,6 +10,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use futures_util::FutureExt as _;
+use quorate_storage::locked;
 use tokio::net::{TcpListener, TcpSocket, TcpStream};
 use tokio::sync::{Notify, OwnedSemaphorePermit, Semaphore, mpsc, watch};
 use tokio::time::{Instant, timeout};
@@ -17,7 +18,6 @@ use tokio::time::{Instant, timeout};
 pub(crate) use self::activity::Activity;
 #[cfg(test)]
 pub(crate) use self::activity::IDLE_MIN;
-use super::locked;
 use crate::server::limits::{BACKLOG, CLIENT_MEMORY_DEFAULT, Shares};
 use crate::server::memory::{Account, Memory, SHORTAGE_INTERVAL};
 use crate::server::security::tls::{Accepted, Tls};

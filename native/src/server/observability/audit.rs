@@ -7,13 +7,13 @@ use std::sync::{Arc, Mutex};
 use std::time::{Duration, SystemTime};
 
 use quorate_core::id::NodeId;
+use quorate_storage::locked;
 use serde::ser::SerializeMap as _;
 use serde::{Serialize, Serializer};
 use serde_json::{Map, Value};
 
 use super::audit_chain::{Chain, Link};
 use super::logging::{self, LogFile, LogFileError, Unwritten};
-use crate::server::locked;
 use crate::server::process::reload::{self, Reloads};
 use crate::server::security::tokens::Token;
 

@@ -92,8 +92,9 @@ mod as_map {
 
 #[cfg(test)]
 mod tests {
-    use super::*;
     use quorate_core::causality::Dot;
+
+    use super::*;
 
     fn node(name: &str) -> NodeId {
         name.parse().expect("a good name")

@@ -7,70 +7,25 @@ use std::time::Duration;
 use prometheus::core::{Collector, Metric as _};
 use prometheus::proto::MetricFamily;
 use prometheus::{
-    Counter, Encoder as _, Gauge, GaugeVec, Histogram, HistogramOpts, HistogramVec, IntCounter, IntCounterVec,
-    IntGauge, IntGaugeVec, Opts, Registry, TextEncoder,
+    Encoder as _, Gauge, GaugeVec, Histogram, HistogramOpts, HistogramVec, IntCounter, IntCounterVec, IntGauge,
+    IntGaugeVec, Opts, Registry, TextEncoder,
 };
 use quorate_core::event::{EventKind, OperationKind};
 use quorate_core::membership::ChangeKind;
 use quorate_core::transaction::StrongQuery;
 use quorate_core::view::{LATENCY_BOUNDS_US, LoadView};
+use quorate_storage::{LATENCY_BUCKETS, StoreMeters};
 
 use super::trace::operation_text;
 
 /// The content type of the text format.
 pub(crate) const CONTENT_TYPE: &str = "text/plain; version=0.0.4; charset=utf-8";
 
-/// Bucket bounds for round trips within a data centre and for fsyncs, in seconds.
-const SECONDS: [f64; 14] = [0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1.0, 2.5, 5.0, 10.0];
 /// Bucket bounds for the number of siblings of a key.
 const SIBLINGS: [f64; 8] = [1.0, 2.0, 3.0, 5.0, 10.0, 25.0, 50.0, 100.0];
 
 /// The `outcome` label of a successful request.
 const SUCCEEDED: &str = "ok";
-
-/// The metrics of an on-disk store. The store creates them, because it is opened before everything else.
-#[derive(Clone, Debug)]
-pub(crate) struct StoreMeters {
-    /// The latency of fsyncs.
-    pub(crate) fsync: Histogram,
-    /// The level 0 runs of all tables.
-    pub(crate) compaction_backlog: IntGauge,
-    /// Reads that hit a checksum mismatch.
-    pub(crate) corrupt_reads: IntCounter,
-    /// Reads that a state machine made from the disk, because their rows were not prefetched.
-    pub(crate) blocking_reads: IntCounter,
-    /// The delay of acknowledgements for lack of free space.
-    pub(crate) throttled: Counter,
-}
-
-impl StoreMeters {
-    fn register(self, names: &Registrar) {
-        names.add(self.blocking_reads);
-        names.add(self.compaction_backlog);
-        names.add(self.fsync);
-        names.add(self.throttled);
-        names.add(self.corrupt_reads);
-    }
-
-    pub(crate) fn new() -> Self {
-        let help = "Latency of the store's fsyncs. One fsync serves all writes that are waiting for it.";
-        let fsync = HistogramOpts::new("quorate_fsync_duration_seconds", help).buckets(SECONDS.to_vec());
-        let help = "Sorted runs of the lsm engine that await their first compaction, in all tables.";
-        let backlog = options("compaction_backlog_runs", help);
-        let corrupt = options("damaged_reads_total", "Reads in which the storage engine detected a checksum mismatch.");
-        let blocking =
-            options("blocking_reads_total", "Disk reads that held up other keys, because they were not prefetched.");
-        let throttled =
-            options("disk_throttled_seconds_total", "Time for which writes were delayed because free space was short.");
-        Self {
-            throttled: Counter::with_opts(throttled).expect("a good name"),
-            blocking_reads: IntCounter::with_opts(blocking).expect("a good name"),
-            compaction_backlog: IntGauge::with_opts(backlog).expect("a good name"),
-            fsync: Histogram::with_opts(fsync).expect("a good name"),
-            corrupt_reads: IntCounter::with_opts(corrupt).expect("a good name"),
-        }
-    }
-}
 
 /// The series that every data request updates, cached to avoid a lookup by label.
 #[derive(Debug)]
@@ -229,7 +184,7 @@ impl Metrics {
     pub(crate) fn new(store: Option<StoreMeters>) -> Self {
         let names = Registrar(Registry::new());
         let corrupt_reads = store.as_ref().map(|store| store.corrupt_reads.clone());
-        store.into_iter().for_each(|store| store.register(&names));
+        store.into_iter().for_each(|store| register_store(store, &names));
         Self::add_build_info(&names);
         let durations = names.durations(
             "request_duration_seconds",
@@ -652,9 +607,17 @@ impl Registrar {
 
     /// Registers a histogram of durations in seconds, by operation.
     fn durations(&self, name: &str, help: &str) -> HistogramVec {
-        let options = HistogramOpts::new(format!("quorate_{name}"), help).buckets(SECONDS.to_vec());
+        let options = HistogramOpts::new(format!("quorate_{name}"), help).buckets(LATENCY_BUCKETS.to_vec());
         self.add(HistogramVec::new(options, &["operation"]).expect("a good name"))
     }
+}
+
+fn register_store(store: StoreMeters, names: &Registrar) {
+    names.add(store.blocking_reads);
+    names.add(store.compaction_backlog);
+    names.add(store.fsync);
+    names.add(store.throttled);
+    names.add(store.corrupt_reads);
 }
 
 fn options(name: &str, help: &str) -> Opts {
@@ -667,7 +630,7 @@ mod tests {
 
     #[test]
     fn the_load_view_matches_the_metrics() {
-        for (seconds, bound_us) in SECONDS.iter().zip(LATENCY_BOUNDS_US) {
+        for (seconds, bound_us) in LATENCY_BUCKETS.iter().zip(LATENCY_BOUNDS_US) {
             assert_eq!(Duration::from_secs_f64(*seconds), Duration::from_micros(bound_us));
         }
         let metrics = Metrics::new(None);

@@ -22,26 +22,26 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use bytes::Bytes;
+use callers::Callers;
+use credentials::Credentials;
+#[cfg(any(test, fuzzing))]
+pub(crate) use handshake::read_any as read_first_frame;
+use handshake::{Acking, Offer};
 use hyper::HeaderMap;
+use link::{Link, Parcel, Unsent};
 use quorate_core::cluster_version::ClusterVersion;
 use quorate_core::id::{Address, ClusterId, ClusterName, NodeId};
+use quorate_storage::locked;
 use socket2::{SockRef, TcpKeepalive};
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpStream;
 use tokio::sync::watch;
 
 use crate::server::config::PeerCompression;
-use crate::server::locked;
 use crate::server::security::tls::TlsClient;
 use crate::server::security::tokens::Tokens;
-use callers::Callers;
-use credentials::Credentials;
-#[cfg(any(test, fuzzing))]
-pub(crate) use handshake::read_any as read_first_frame;
-use handshake::{Acking, Offer};
 pub use handshake::{Lane, PATH, UPGRADE};
 pub use inbound::Objection;
-use link::{Link, Parcel, Unsent};
 pub use secret::{Secret, SecretError};
 pub use upgrade::upgrade;
 

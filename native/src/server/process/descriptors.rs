@@ -5,8 +5,6 @@ use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
 /// Descriptors reserved for the store, peer links and the process itself.
 const RESERVED: u64 = 3_072;
-/// Most tables that the store keeps open; part of the reserve.
-pub(crate) const TABLES_MAX: usize = 512;
 /// Most client and peer connections together, regardless of the system's limit.
 const CONNECTIONS_MAX: u64 = 24_576;
 /// Connections allowed even if the system's limit is below the reserve, so that the node still starts.

@@ -1,6 +1,5 @@
 //! The node as a process of the operating system: signals, reloading files, resource limits and scheduling.
 
-pub(crate) mod blocking;
 pub(crate) mod descriptors;
 pub(crate) mod memory;
 pub mod reload;

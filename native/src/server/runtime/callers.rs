@@ -13,11 +13,11 @@ use quorate_core::error::RequestError;
 use quorate_core::id::{Key, Token};
 use quorate_core::shard::{Operation, Reply, Request, Success};
 use quorate_core::time::Time;
+use quorate_storage::number_map::NumberMap;
 use tokio::sync::oneshot;
 
 use crate::server::limits::BATCH_CHANGED_BYTES_MAX;
 use crate::server::memory::{Account, READ_COPIES, UNCHARGED_BYTES};
-use crate::server::number_map::NumberMap;
 
 /// The size of the last read is remembered for values of at least this size, for a limited number of keys.
 const LARGE_BYTES_MIN: usize = 256 * 1_024;

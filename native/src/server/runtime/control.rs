@@ -11,6 +11,7 @@ use quorate_core::layout::{ChangeError, LayoutId, PlanError};
 use quorate_core::node::{BroadcastSendError, Input, JoinError, Node, Output};
 use quorate_core::storage::Seq;
 use quorate_core::time::Time;
+use quorate_storage::Store;
 use tokio::sync::{oneshot, watch};
 
 use super::announcements::Announcements;
@@ -27,7 +28,6 @@ use super::replication::SharedReplication;
 use crate::server::discovery::Discovery;
 use crate::server::observability::trace;
 use crate::server::peer::Peers;
-use crate::server::storage::Store;
 
 /// The retry interval when a state machine's queue is full.
 const RETRY_INTERVAL: Duration = Duration::from_millis(5);

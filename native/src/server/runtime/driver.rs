@@ -8,6 +8,7 @@ use std::time::Instant;
 
 use quorate_core::storage::Seq;
 use quorate_core::time::Time;
+use quorate_storage::Store;
 use tokio::sync::mpsc;
 
 use super::clock::Clock;
@@ -17,7 +18,6 @@ use super::machine::{Due, Machine};
 use super::syncer::Syncer;
 use super::wake;
 use crate::server::process::yielding::yield_if_quick;
-use crate::server::storage::Store;
 
 /// The maximum number of inputs per turn. They share one fsync.
 const TURN_MAX: usize = 512;

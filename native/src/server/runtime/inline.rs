@@ -10,13 +10,13 @@ use std::task::{Context, Poll, Waker};
 use std::thread;
 use std::time::Duration;
 
+use quorate_storage::blocking::blocking;
 use tokio::sync::oneshot;
 use tokio::time::{Instant, Sleep, sleep};
 
 use super::driver::{Driver, Place};
 use super::machine::Machine;
 use super::wake::requeue;
-use crate::server::process::blocking::blocking;
 use crate::server::process::yielding::yield_if_quick;
 
 /// The most steps of a short turn.
@@ -115,13 +115,13 @@ mod tests {
 
     use quorate_core::storage::Seq;
     use quorate_core::time::Time;
+    use quorate_storage::Store;
     use tokio::runtime::{Builder, Runtime};
     use tokio::sync::mpsc;
 
     use super::super::clock::Clock;
     use super::super::machine::Due;
     use super::*;
-    use crate::server::storage::Store;
 
     const TIMEOUT: Duration = Duration::from_secs(20);
 

@@ -13,13 +13,13 @@ use quorate_core::node::{BroadcastSendError, JoinError, LayoutRequest, Node, Nod
 use quorate_core::shard::{Request, Shard};
 use quorate_core::strong::Strong;
 use quorate_core::transaction::{Evaluated, StrongReply, StrongRequest};
+use quorate_storage::Store;
 use tokio::sync::oneshot;
 
 use super::arrival::Arrival;
 use super::callers::{Caller, ReplyBudget, TimedReply};
 use super::machine::Inspection;
 use crate::server::observability::spans::Recording;
-use crate::server::storage::Store;
 
 pub(super) type PageSender = oneshot::Sender<Result<ListPage, ListError>>;
 

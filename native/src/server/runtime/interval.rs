@@ -6,9 +6,10 @@ use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender, channel};
 use std::thread;
 use std::time::Duration;
 
+use quorate_storage::Durability;
+use quorate_storage::Store;
+
 use super::fatal::die;
-use crate::server::config::Durability;
-use crate::server::storage::Store;
 
 /// A handle that stops the thread when dropped.
 #[derive(Debug)]

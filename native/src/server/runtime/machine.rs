@@ -5,7 +5,7 @@ use std::task::Waker;
 use quorate_core::storage::Seq;
 use quorate_core::time::Time;
 
-use crate::server::storage::Writer;
+use quorate_storage::Writer;
 
 /// A closure that inspects a state machine between two steps.
 pub(super) type Inspection<M> = Box<dyn FnOnce(&M) + Send>;

@@ -60,6 +60,8 @@ use quorate_core::time::Time;
 use quorate_core::transaction::{Execution, Snapshot, StrongError, StrongReply, StrongRequest};
 use quorate_core::view::RaftMemberView;
 use quorate_redis::Task;
+use quorate_storage::Store;
+use quorate_storage::blocking;
 use tokio::sync::{broadcast, mpsc, oneshot, watch as shared};
 use tokio::time::{sleep, timeout};
 
@@ -89,10 +91,8 @@ use crate::server::observability::metrics::Metrics;
 use crate::server::observability::spans::{self, Tracer};
 use crate::server::observability::watch::{Place, Viewer, Watch};
 use crate::server::peer::{self, Lane, PeerIdentity, Peers, Secret};
-use crate::server::process::blocking;
 use crate::server::security::tls::TlsClient;
 use crate::server::security::tokens::Tokens;
-use crate::server::storage::Store;
 
 /// The capacity of a state machine's input queue. When it is full, peers wait and clients are rejected.
 const QUEUE_MAX: usize = 4_096;

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::sync::OnceLock;
 
-use crate::server::storage::DataDirectory;
+use quorate_storage::DataDirectory;
 
 /// The data directory of this process's node.
 static DIRECTORY: OnceLock<PathBuf> = OnceLock::new();

@@ -11,6 +11,7 @@ use quorate_core::id::Token;
 use quorate_core::shard::{Input, Operation, Output, Request, Shard};
 use quorate_core::storage::Seq;
 use quorate_core::time::Time;
+use quorate_storage::{Store, Writer};
 use tokio::sync::mpsc;
 
 use super::arrival::Arrival;
@@ -27,7 +28,6 @@ use super::peer_spans::PeerSpans;
 use super::wake::send_or_block;
 use crate::server::observability::spans::Recording;
 use crate::server::observability::trace;
-use crate::server::storage::{Store, Writer};
 
 /// The interval at which the shard is given the wall-clock time.
 const WALL_INTERVAL: Duration = Duration::from_secs(1);

@@ -5,11 +5,11 @@ use quorate_core::node::{self, Node, StartError};
 use quorate_core::rng::Rng;
 use quorate_core::shard::{self, Shard};
 use quorate_core::strong::{self, Strong};
+use quorate_storage::Store;
 
 use super::clock::Clock;
 use super::shard_of;
 use crate::server::config::Settings;
-use crate::server::storage::Store;
 
 /// State machines that have not taken a step yet.
 pub(super) struct StateMachines {

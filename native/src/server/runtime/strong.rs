@@ -8,6 +8,8 @@ use quorate_core::storage::Seq;
 use quorate_core::strong::{Input, Output, Strong};
 use quorate_core::time::{Time, WallTime};
 use quorate_core::transaction::{Evaluated, Evaluation, StrongReply};
+use quorate_storage::number_map::NumberMap;
+use quorate_storage::{Store, Writer};
 use tokio::sync::{mpsc, oneshot};
 
 use super::callers::{deliver, respond};
@@ -21,10 +23,8 @@ use super::peer_spans::PeerSpans;
 use super::wake::send_or_block;
 use crate::epoch;
 use crate::server::memory::returned_bytes;
-use crate::server::number_map::NumberMap;
 use crate::server::observability::trace;
 use crate::server::process::memory::HandedOut;
-use crate::server::storage::{Store, Writer};
 
 pub(super) struct StrongMachine {
     strong: Strong<Store>,

@@ -9,12 +9,12 @@ use std::task::Waker;
 use std::thread;
 
 use quorate_core::storage::Seq;
+use quorate_storage::{Store, Writer};
 
 use super::clock::Clock;
 use super::fatal::die;
 use super::liveness::Pulse;
 use crate::server::process::yielding::yield_if_quick;
-use crate::server::storage::{Store, Writer};
 
 /// The last batch to make durable, and the state machine to wake afterwards.
 type SyncRequest = (Seq, Waker);

@@ -11,7 +11,7 @@ use std::thread::{self, Thread};
 use tokio::runtime::Handle;
 use tokio::sync::mpsc::{self, error::TrySendError};
 
-use crate::server::process::blocking::blocking;
+use quorate_storage::blocking::blocking;
 
 /// The capacity of a [`Relay`]'s queue. When it is full, the state machine blocks.
 const JOBS_MAX: usize = 64;

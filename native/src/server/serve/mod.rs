@@ -9,6 +9,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::{OptionFuture, join_all};
+use quorate_storage::{OpenError, Store};
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::watch;
 use tokio::time::{Instant, timeout, timeout_at};
@@ -34,7 +35,6 @@ use crate::server::runtime::{Runtime, RuntimeError};
 use crate::server::security::tls::{Tls, TlsError};
 use crate::server::security::tokens::jwt::Jwt;
 use crate::server::security::tokens::{Tokens, TokensError};
-use crate::server::storage::{OpenError, Store};
 
 /// The time that in-flight requests get to finish at shutdown.
 const DRAIN_TIMEOUT: Duration = Duration::from_secs(6);
@@ -130,7 +130,7 @@ async fn open_store(settings: &Settings) -> Result<Store, ServeError> {
     let (path, kind, durability) = (settings.data_dir.clone(), settings.storage, settings.durability);
     let cache = settings.cache_size;
     // Replaying the journal takes up to 100 MiB.
-    let open = move || Store::open_with_cache(&path, kind, durability, cache).inspect(|_| memory::release_free());
+    let open = move || Store::open(&path, kind, durability, cache).inspect(|_| memory::release_free());
     let store = tokio::task::spawn_blocking(open).await.map_err(io::Error::other)??;
     if settings.storage_compression == StorageCompression::Lz4 {
         store.enable_compression();

@@ -18,6 +18,7 @@ use std::time::{Duration, Instant};
 
 use clap::Args;
 use nix::sys::signal::Signal;
+use quorate_client::strong::Lock;
 use quorate_core::limits;
 use tokio::sync::mpsc::{UnboundedReceiver, unbounded_channel};
 use tokio::time::timeout;
@@ -32,7 +33,6 @@ use crate::cli::remote::arguments::ClientArguments;
 use crate::cli::remote::error::ClientError;
 use crate::server::config::DurationSetting;
 use crate::server::process::signals;
-use quorate_client::strong::Lock;
 
 /// Exit code: the lock was lost.
 const LOST: u8 = 123;

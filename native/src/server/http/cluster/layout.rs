@@ -15,6 +15,7 @@ use quorate_core::id::NodeId;
 use quorate_core::layout::{Change, ChangeError, Layout, LayoutId, Move, Plan, Progress, Role};
 use quorate_core::node::{LayoutRequest, Node};
 use quorate_core::ring::Place;
+use quorate_storage::Store;
 use serde_json::json;
 
 use super::layout_change::{self, ChangesBody, removal};
@@ -26,7 +27,6 @@ use crate::server::http::common::error::ApiError;
 use crate::server::http::common::json_body::Form;
 use crate::server::http::common::response;
 use crate::server::http::middleware::cluster_id::authorization;
-use crate::server::storage::Store;
 
 /// The maximum body size of a change, enough to list every node of the largest cluster.
 const BODY_BYTES_MAX: usize = 64 * 1_024;

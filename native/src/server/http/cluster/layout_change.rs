@@ -11,10 +11,10 @@ use quorate_core::layout::{Change, ChangeError, ChangeSet, ExclusionReason, Plan
 use quorate_core::limits::FEED_RETENTION_S_MAX;
 use quorate_core::membership::State as MemberState;
 use quorate_core::node::Node;
+use quorate_storage::Store;
 
 use crate::server::http::common::error::ApiError;
 use crate::server::http::common::json_body::Form;
-use crate::server::storage::Store;
 
 /// The maximum weight of a node.
 const WEIGHT_MAX: u16 = 100;

@@ -8,10 +8,10 @@ use quorate_core::layout::Layout;
 use quorate_core::membership::Member;
 use quorate_core::node::Node;
 use quorate_core::storage::Storage as _;
+use quorate_storage::Store;
 
 use crate::server::http::App;
 use crate::server::http::common::error::ApiError;
-use crate::server::storage::Store;
 
 /// Describes what is weaker `after` a change than `before`. Each has the number of owners of its smallest region.
 pub(super) fn warnings(before: (Replication, usize), after: (Replication, usize)) -> Vec<String> {

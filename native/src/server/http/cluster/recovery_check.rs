@@ -7,10 +7,10 @@ use quorate_client::transport::PROBE;
 use quorate_core::id::{Address, NodeId};
 use quorate_core::membership::MemberEntry;
 use quorate_core::node::Node;
+use quorate_storage::Store;
 
 use crate::server::http::App;
 use crate::server::http::common::error::ApiError;
-use crate::server::storage::Store;
 
 impl App {
     /// Checks a forced layout. A peer may be listed if it runs with a new or salvaged store, since its vote is lost.

@@ -8,10 +8,10 @@ use quorate_core::hash::Slice;
 use quorate_core::id::{NodeId, Region};
 use quorate_core::layout::Layout;
 use quorate_core::node::Node;
+use quorate_storage::Store;
 use serde::Serialize;
 
 use crate::server::http::common::convert::{percent, strings};
-use crate::server::storage::Store;
 
 /// The data at risk if some owners are declared lost.
 #[derive(Debug, Serialize)]

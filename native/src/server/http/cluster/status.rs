@@ -23,6 +23,7 @@ use quorate_core::shard::Shard;
 use quorate_core::storage::Storage as _;
 use quorate_core::time::{Time, WallTime};
 use quorate_core::view::{AntiEntropyView, TombstoneGcView};
+use quorate_storage::Store;
 
 use super::rebalancing;
 use crate::epoch;
@@ -36,7 +37,6 @@ use crate::server::http::middleware::access::check_key;
 use crate::server::http::{App, strong};
 use crate::server::observability::trace::operation_text;
 use crate::server::operations::{Conflict, Entry};
-use crate::server::storage::Store;
 
 /// Returns the status of this node and the cluster.
 pub(crate) async fn status(State(app): State<Arc<App>>) -> Result<Response, ApiError> {

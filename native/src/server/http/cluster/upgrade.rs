@@ -10,13 +10,13 @@ use quorate_core::cluster_version::ClusterVersion;
 use quorate_core::id::NodeId;
 use quorate_core::layout::Change;
 use quorate_core::node::{LayoutRequest, Node};
+use quorate_storage::Store;
 
 use crate::server::diagnosis::roster;
 use crate::server::http::App;
 use crate::server::http::common::convert::strings;
 use crate::server::http::common::error::ApiError;
 use crate::server::http::common::response;
-use crate::server::storage::Store;
 
 /// Returns the cluster version, and the nodes that do not support the newest one.
 pub(crate) async fn status(State(app): State<Arc<App>>) -> Result<Response, ApiError> {

@@ -9,11 +9,11 @@ use quorate_core::hash::Slice;
 use quorate_core::id::NodeId;
 use quorate_core::node::Node;
 use quorate_core::outage::{Affected, Availability, ByAvailability, Outage};
+use quorate_storage::Store;
 
 use crate::server::http::App;
 use crate::server::http::common::convert::percent;
 use crate::server::http::common::error::ApiError;
-use crate::server::storage::Store;
 
 /// The most ring ranges in one response. If there are more, the widest are listed.
 const RANGES_MAX: usize = 64;

@@ -16,6 +16,7 @@ use quorate_client::transport::Call;
 use quorate_core::id::{Address, NodeId};
 use quorate_core::membership::State as MemberState;
 use quorate_core::node::Node;
+use quorate_storage::Store;
 use serde::de::DeserializeOwned;
 use tokio::time::timeout;
 
@@ -31,7 +32,6 @@ use crate::server::http::common::response;
 use crate::server::http::eventual::recent_siblings;
 use crate::server::http::middleware::cluster_id::authorization;
 use crate::server::observability::trace::state_text;
-use crate::server::storage::Store;
 
 /// The timeout of a request to another member.
 const MEMBER_TIMEOUT: Duration = Duration::from_secs(2);

@@ -11,11 +11,11 @@ use quorate_core::layout::{LayoutSnapshot, Rings};
 use quorate_core::membership::MemberEntry;
 use quorate_core::node::Node;
 use quorate_core::time::Time;
+use quorate_storage::Store;
 
 use crate::server::diagnosis::roster;
 use crate::server::http::cluster::{layout, rebalancing, upgrade};
 use crate::server::http::common::convert::percent;
-use crate::server::storage::Store;
 
 /// A snapshot of the control plane.
 pub(crate) struct LocalFacts {

@@ -14,6 +14,7 @@ use quorate_core::node::Node;
 use quorate_core::shard::Shard;
 use quorate_core::strong::StrongStatus;
 use quorate_core::view::{AntiEntropyView, TombstoneGcView};
+use quorate_storage::Store;
 
 use crate::server::diagnosis::{self, regions, roster};
 use crate::server::http::cluster::status::seconds_since;
@@ -22,7 +23,6 @@ use crate::server::http::common::error::ApiError;
 use crate::server::http::common::response;
 use crate::server::http::{App, strong};
 use crate::server::observability::metrics::{self, LookedUp, gauged, set};
-use crate::server::storage::Store;
 
 /// Returns all metrics.
 pub(crate) async fn metrics(State(app): State<Arc<App>>) -> Result<Response, ApiError> {

@@ -19,6 +19,7 @@ use hyper::header::UPGRADE;
 use hyper::server::conn::http1;
 use hyper::service::service_fn;
 use hyper_util::rt::TokioIo;
+use quorate_storage::locked;
 use tokio::sync::watch;
 use tower_service::Service as _;
 
@@ -28,7 +29,6 @@ use crate::server::http::common::body::Passed;
 use crate::server::http::{Certified, ConnectionPermit};
 use crate::server::limits::{HEAD_BYTES_MAX, HEAD_TIMEOUT, IDLE_MAX};
 use crate::server::listener::{Activity, Connection, End, Ends, Listener};
-use crate::server::locked;
 use crate::server::memory::Memory;
 use crate::server::security::tls::{Accepted, Tls};
 

@@ -6,13 +6,13 @@ use std::sync::{Arc, Mutex};
 use std::task::{Context, Poll, ready};
 
 use futures_util::future::BoxFuture;
+use quorate_storage::locked;
 use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, ReadBuf};
 use tokio::time::Instant;
 
 use crate::server::http::common::error::ApiError;
 use crate::server::limits::HEAD_BYTES_MAX;
 use crate::server::listener::Activity;
-use crate::server::locked;
 use crate::server::memory::{Charge, Pool};
 use crate::server::security::tls::Duplex;
 

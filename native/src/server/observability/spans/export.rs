@@ -17,10 +17,10 @@ use opentelemetry_proto::tonic::trace::v1::{ResourceSpans, ScopeSpans, Span as O
 use prometheus::IntCounter;
 use prost::Message as _;
 use quorate_core::id::NodeId;
+use quorate_storage::locked;
 
 use super::{PeerSpan, ServerSpan, Span};
 use crate::server::config::{Remote, Settings};
-use crate::server::locked;
 use crate::server::outbound::FailureLog;
 
 /// The most spans that wait for export. Each takes about 1 KiB.

@@ -10,6 +10,7 @@ use std::sync::{Arc, Mutex, Weak};
 use std::time::Duration;
 
 use quorate_core::id::{NodeId, TraceId};
+use quorate_storage::locked;
 
 pub(crate) use self::export::Attribute;
 use self::export::Exporter;
@@ -17,7 +18,6 @@ use super::metrics::Metrics;
 use super::trace::{Span, WholeTraceId};
 use crate::epoch;
 use crate::server::config::Settings;
-use crate::server::locked;
 
 tokio::task_local! {
     static CURRENT: RefCell<Option<Recording>>;

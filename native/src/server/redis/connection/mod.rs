@@ -13,6 +13,7 @@ use std::sync::{Arc, Mutex};
 use futures_util::StreamExt as _;
 use futures_util::stream::FuturesUnordered;
 use quorate_redis::{Error, Reply};
+use quorate_storage::locked;
 
 use self::pipeline::Pipeline;
 use super::execution::executor::Executor;
@@ -25,7 +26,6 @@ use super::state::service::Service;
 use super::state::session::Session;
 use super::state::statistics::Stopwatch;
 use crate::server::listener::{Activity, Connection, End};
-use crate::server::locked;
 use crate::server::memory::Account;
 use crate::server::observability::spans::{self, Tracer};
 use crate::server::redis::port::Port;

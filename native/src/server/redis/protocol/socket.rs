@@ -9,11 +9,11 @@ use std::sync::{Arc, Mutex};
 use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
+use quorate_storage::locked;
 use tokio::io::{AsyncReadExt as _, AsyncWrite as _, AsyncWriteExt as _};
 use tokio::time::timeout;
 
 use crate::server::listener::Activity;
-use crate::server::locked;
 use crate::server::memory::{Account, Exhausted, UNCHARGED_BYTES};
 use crate::server::redis::limits::PIPELINE_BYTES_MAX;
 use crate::server::security::tls::Duplex;

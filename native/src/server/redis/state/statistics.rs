@@ -135,7 +135,7 @@ impl Stopwatch {
     }
 
     pub(crate) fn elapsed(&self) -> Duration {
-        crate::server::locked(&self.0).elapsed()
+        quorate_storage::locked(&self.0).elapsed()
     }
 
     /// Restarts it, and returns each command's share of the time.

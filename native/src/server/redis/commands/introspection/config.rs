@@ -3,8 +3,8 @@
 use bytes::Bytes;
 use quorate_redis::limits::DATABASES;
 use quorate_redis::{Error, Reply, glob};
+use quorate_storage::Durability;
 
-use crate::server::config::Durability;
 use crate::server::redis::commands::command::Call;
 use crate::server::redis::commands::subcommand;
 use crate::server::redis::limits::{DESCRIBED_NAMES_MAX, NAME_PATTERN_BYTES_MAX};

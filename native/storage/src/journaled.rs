@@ -1,0 +1,553 @@
+//! An engine with a write-ahead log. A write stays in memory until it is merged into the engine, and goes to the
+//! journal when a caller flushes or syncs. Whenever a journal file is full, its writes are merged in bulk. The caller
+//! decides when a write must be durable.
+
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::{Arc, Mutex, PoisonError};
+use std::thread::{self, JoinHandle};
+
+use bytes::Bytes;
+use quorate_core::storage::{Page, PageLimit, StorageError};
+
+use super::CacheSize;
+use super::bits::wide;
+use super::change::Change;
+use super::compression::decompress;
+use super::engine::Engine;
+use super::journal::{Journal, PreviousGeneration, Record, Unsynced};
+use super::locked;
+use super::row_cache::RowCache;
+use super::rows::{self, Rows};
+use super::source::{Direct, Row, Source, TableVersion};
+use super::table::{Table, Write};
+use super::values::{Folder, MEDIUM_BYTES, Pointer, Values};
+use super::volume::Volume;
+use crate::blocking::blocking;
+
+/// The size above which the pending record is written to the journal without waiting for a flush.
+const RECORD_BYTES_MAX: usize = 1_024 * 1_024;
+/// The size of the pending record above which objects and hints are rejected. Late acknowledgements do not slow down
+/// the writers of a replica that a quorum can do without.
+pub(super) const BACKLOG_BYTES_MAX: usize = 64 * 1_024 * 1_024;
+
+/// The maximum number of attempts to read a large row that is being moved concurrently.
+const ATTEMPTS_MAX: u32 = 100;
+
+/// Error text for a merge thread that has panicked.
+const MERGE_PANICKED: &str = "the merge thread has panicked";
+
+/// An engine, its journal, and the rows that are not merged yet.
+pub(super) struct Journaled<F: Folder> {
+    pub(super) engine: Arc<dyn Engine>,
+    unflushed: Arc<Mutex<Unflushed>>,
+    /// Lock this before `ahead` if both are needed.
+    journal: Mutex<JournalWriter<F::File>>,
+    /// See [`Self::defer_flushes`].
+    defers_flushes: AtomicBool,
+    sizes: Arc<Sizes>,
+    pub(super) values: Arc<Values<F>>,
+    pub(super) volume: Arc<Volume>,
+}
+
+/// Disk space of the files, as of the last merge. It is cached so that callers never wait for a disk.
+#[derive(Default)]
+struct Sizes {
+    journal: AtomicU64,
+    engine: AtomicU64,
+    /// See [`Engine::spare_bytes`].
+    spare: AtomicU64,
+    /// See [`Engine::reusable_bytes`].
+    reusable: AtomicU64,
+    /// The bytes of the journal's records that the engine does not have yet.
+    unmerged: AtomicU64,
+    /// The bytes of the pending record.
+    pending: AtomicU64,
+}
+
+impl Sizes {
+    fn measure(&self, engine: &dyn Engine) {
+        self.engine.store(engine.disk_bytes(), Ordering::Relaxed);
+        self.spare.store(engine.spare_bytes(), Ordering::Relaxed);
+        self.reusable.store(engine.reusable_bytes(), Ordering::Relaxed);
+    }
+}
+
+/// The rows that the engine may not have yet.
+#[derive(Default)]
+struct Unflushed {
+    rows: Rows,
+    /// The rows that are being merged into the engine.
+    merging: Arc<Rows>,
+    /// The number of merges finished.
+    merge_count: u64,
+    cache: RowCache,
+    /// The writes that are not in the journal yet.
+    record: Record,
+    /// The first write error. After it the state of the disk is unknown, so no later write may be acknowledged.
+    failure: Option<StorageError>,
+}
+
+impl Unflushed {
+    /// Looks up the row or removal of a key in memory. Returns `None` if the engine must be read.
+    fn find(&mut self, table: Table, key: &[u8]) -> Option<Option<Bytes>> {
+        if let Some(change) = self.cache.get(table, key) {
+            return Some(change.to_row());
+        }
+        let change = self.rows.find(table, key).or_else(|| self.merging.find(table, key))?;
+        self.cache.keep(table, change);
+        Some(change.to_row())
+    }
+
+    fn unmerged(&self, table: Table, key: &[u8]) -> Option<&Change> {
+        self.rows.find(table, key).or_else(|| self.merging.find(table, key))
+    }
+
+    fn add(&mut self, write: Write) {
+        self.record.add(|bytes| postcard::to_extend(&write, bytes).expect("rows can be written"));
+        let change = Change::new(&write.key, write.row.as_deref());
+        self.cache.write(write.table, &change);
+        self.rows.set(write.table, change);
+    }
+}
+
+/// What follows a rotation of the journal.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Rotation {
+    Continue,
+    Close,
+}
+
+/// The journal, and the merge that must finish before the next rotation.
+struct JournalWriter<M> {
+    journal: Journal<M>,
+    /// The record being written; otherwise empty. It is swapped with the pending one, so both keep their allocations.
+    record: Record,
+    merging: Option<JoinHandle<()>>,
+    /// The size of the current generation's records.
+    generation_bytes: u64,
+}
+
+impl<F: Folder> Journaled<F> {
+    /// Opens an engine with a journal in two files, which may be empty, and replays the journal into the engine. Later
+    /// merges happen whenever a file is full, at `file_bytes` or less.
+    pub(super) fn open(
+        engine: Arc<dyn Engine>,
+        files: [F::File; 2],
+        file_bytes: usize,
+        values: Values<F>,
+        volume: Arc<Volume>,
+        cache: CacheSize,
+    ) -> Result<Self, StorageError> {
+        let journal = Journal::open(files, file_bytes, &volume, |records| {
+            let mut rows = Rows::default();
+            for record in records {
+                for Write { table, key, row } in Write::all_in(record)? {
+                    rows.set(table, Change::new(&key, row.as_deref()));
+                }
+            }
+            engine.merge(&rows)
+        })?;
+        let sizes = Arc::<Sizes>::default();
+        sizes.measure(&*engine);
+        sizes.journal.store(wide(journal.bytes()), Ordering::Relaxed);
+        let journal =
+            Mutex::new(JournalWriter { journal, record: Record::default(), merging: None, generation_bytes: 0 });
+        let unflushed = Arc::new(Mutex::new(Unflushed { cache: RowCache::new(cache), ..Unflushed::default() }));
+        Ok(Self { engine, unflushed, journal, defers_flushes: false.into(), sizes, values: Arc::new(values), volume })
+    }
+
+    /// Reads the row under a key, as of the last batch.
+    pub(super) fn get(&self, table: Table, key: &[u8]) -> Result<Option<Bytes>, StorageError> {
+        self.get_from(&Direct, table, key)
+    }
+
+    pub(super) fn get_from(&self, source: &impl Source, table: Table, key: &[u8]) -> Row {
+        for _ in 0..ATTEMPTS_MAX {
+            let row = self.read(source, table, key)?;
+            let Some(pointer) = row.as_ref().and_then(|row| self.values.pointer(table, row)) else {
+                return Ok(row.map(decompress));
+            };
+            if let Some(row) = source.value(pointer, || self.read_value(table, key, pointer))? {
+                return Ok(Some(decompress(row)));
+            }
+            // The row was moved or replaced meanwhile.
+        }
+        Err(StorageError::Corrupt("the file with a large value is missing".into()))
+    }
+
+    /// Reads a row from the value log. A medium one takes the place of its pointer in the cache, and is rewritten if it
+    /// has a flipped bit.
+    fn read_value(&self, table: Table, key: &[u8], pointer: Pointer) -> Result<Option<Bytes>, StorageError> {
+        let read = self.values.get(pointer);
+        match &read {
+            Ok(Some(row)) if MEDIUM_BYTES.contains(&row.len()) => {
+                let (change, cache) = (Change::new(key, Some(row)), &mut locked(&self.unflushed).cache);
+                if cache.get(table, key).and_then(Change::row) == Some(&pointer.to_row()) {
+                    cache.write(table, &change);
+                }
+            }
+            Err(StorageError::Corrupt(_)) => {
+                let Some(row) = self.values.correct(pointer) else { return read };
+                self.volume.corrected(format_args!("the value at {pointer}"));
+                self.compare_and_swap(table, &Bytes::copy_from_slice(key), &pointer.to_row(), row.clone())?;
+                return Ok(Some(row));
+            }
+            _ => {}
+        }
+        read
+    }
+
+    /// Reads a row as stored: for a large row, its pointer into the value log.
+    fn read(&self, source: &impl Source, table: Table, key: &[u8]) -> Result<Option<Bytes>, StorageError> {
+        let (found, merges) = {
+            let mut unflushed = locked(&self.unflushed);
+            (unflushed.find(table, key), unflushed.merge_count)
+        };
+        if let Some(row) = found {
+            return Ok(row);
+        }
+        let row = source.row(TableVersion { table, merges }, key, || self.engine.get(table, key))?;
+        if let Some(row) = &row {
+            let mut unflushed = locked(&self.unflushed);
+            // A write may have replaced the row meanwhile.
+            if unflushed.merge_count == merges && unflushed.find(table, key).is_none() {
+                unflushed.cache.keep(table, &Change::new(key, Some(row)));
+            }
+        }
+        Ok(row)
+    }
+
+    /// Reads rows from `from` (inclusive) to `to` (exclusive; `None` is unbounded), in order. A corrupt large row is
+    /// returned empty, so that it fails the core's checksum.
+    pub(super) fn scan(
+        &self,
+        table: Table,
+        from: &[u8],
+        to: Option<&[u8]>,
+        limit: PageLimit,
+    ) -> Result<Page, StorageError> {
+        self.scan_from(&Direct, table, from, to, limit)
+    }
+
+    pub(super) fn scan_from(
+        &self,
+        source: &impl Source,
+        table: Table,
+        from: &[u8],
+        to: Option<&[u8]>,
+        limit: PageLimit,
+    ) -> Result<Page, StorageError> {
+        self.page(source, table, from, to, limit, |key, row| {
+            let Some(pointer) = self.values.pointer(table, &row) else { return Ok(Some(decompress(row))) };
+            // The pointer may be stale by now.
+            let value = source.value(pointer, || self.read_value(table, key, pointer)).transpose();
+            match value.map_or_else(|| self.get_from(source, table, key), |row| row.map(decompress).map(Some)) {
+                Err(StorageError::Corrupt(_)) => Ok(Some(Bytes::new())),
+                row => row,
+            }
+        })
+    }
+
+    /// Reads rows from `from` (inclusive) as stored, with pointers in place of large rows.
+    pub(super) fn scan_raw(&self, table: Table, from: &[u8], limit: PageLimit) -> Result<Page, StorageError> {
+        self.page(&Direct, table, from, None, limit, |_, row| Ok(Some(row)))
+    }
+
+    /// Returns the pointer under a key that was written recently.
+    pub(super) fn unmerged_pointer(&self, table: Table, key: &[u8]) -> Option<Pointer> {
+        self.values.pointer(table, locked(&self.unflushed).unmerged(table, key)?.row()?)
+    }
+
+    fn page(
+        &self,
+        source: &impl Source,
+        table: Table,
+        from: &[u8],
+        to: Option<&[u8]>,
+        limit: PageLimit,
+        read: impl Fn(&[u8], Bytes) -> Result<Option<Bytes>, StorageError>,
+    ) -> Result<Page, StorageError> {
+        if to.is_some_and(|to| to <= from) {
+            return Ok(Page::default());
+        }
+        let (changes, merges) = {
+            let unflushed = locked(&self.unflushed);
+            (rows::first([&unflushed.rows, &unflushed.merging], table, from, to, limit), unflushed.merge_count)
+        };
+        let stored = source.range(TableVersion { table, merges }, from, to, || self.engine.range(table, from, to))?;
+        rows::page(changes, stored, limit, read)
+    }
+
+    /// Makes a batch visible atomically; a later write of the same key wins. A crash loses only the most recent
+    /// batches, each as a whole, and never one that was synced.
+    ///
+    /// # Errors
+    /// `Full` if there is no space for its large rows, and `Io` beyond [`BACKLOG_BYTES_MAX`]. In both cases nothing has
+    /// changed. See also [`Volume::failure`].
+    pub(super) fn write(&self, mut batch: Vec<Write>) -> Result<(), StorageError> {
+        let defers = self.defers_flushes.load(Ordering::Relaxed);
+        let is_data = |write: &Write| matches!(write.table, Table::Objects | Table::Hints) && write.row.is_some();
+        if defers && self.sizes.pending.load(Ordering::Relaxed) > wide(BACKLOG_BYTES_MAX) && batch.iter().any(is_data) {
+            return Err(StorageError::Io("the disk cannot keep up with the writes".into()));
+        }
+        let unreferenced = self.values.separate_large_rows(&mut batch).inspect_err(|_| self.check_values())?;
+        let mut unflushed = locked(&self.unflushed);
+        if let Some(error) = &unflushed.failure {
+            return Err(error.clone());
+        }
+        batch.into_iter().for_each(|write| unflushed.add(write));
+        let pending = unflushed.record.len();
+        self.sizes.pending.store(wide(pending), Ordering::Relaxed);
+        // A flush may wait for a merge, which may wait behind a sweep that waits for this guard.
+        drop((unflushed, unreferenced));
+        match pending {
+            ..=RECORD_BYTES_MAX => Ok(()),
+            _ if defers && pending <= 2 * BACKLOG_BYTES_MAX => self.try_flush().map(drop),
+            // A last resort for the other rows, which cannot be rejected and have flow control of their own.
+            _ => blocking(|| self.flush()),
+        }
+    }
+
+    pub(super) fn has_backlog(&self) -> bool {
+        self.sizes.pending.load(Ordering::Relaxed) > wide(BACKLOG_BYTES_MAX / 4)
+    }
+
+    /// Keeps [`Self::write`] from waiting for fsyncs. From now on, another thread must flush after each batch.
+    pub(super) fn defer_flushes(&self) {
+        self.defers_flushes.store(true, Ordering::Relaxed);
+    }
+
+    /// Replaces a row if it is still stored as `old` (compare-and-swap).
+    pub(super) fn compare_and_swap(
+        &self,
+        table: Table,
+        key: &Bytes,
+        old: &[u8],
+        new: Bytes,
+    ) -> Result<(), StorageError> {
+        loop {
+            // Every reader needs the lock, so the engine is read without it.
+            let merged = locked(&self.unflushed).merge_count;
+            let stored = self.engine.get(table, key);
+            let mut unflushed = locked(&self.unflushed);
+            if let Some(error) = &unflushed.failure {
+                return Err(error.clone());
+            }
+            // Not from the cache, which may hold a medium row in place of its pointer.
+            let found = match unflushed.unmerged(table, key) {
+                Some(change) => change.to_row(),
+                None if unflushed.merge_count == merged => stored?,
+                None => continue,
+            };
+            if found.as_deref() == Some(old) {
+                unflushed.add(Write { table, key: key.clone(), row: Some(new) });
+            }
+            return Ok(());
+        }
+    }
+
+    /// Marks the store as failed if a write or an fsync of large rows has failed.
+    pub(super) fn check_values(&self) {
+        if let Some(error) = self.values.failure() {
+            self.fail(error);
+        }
+    }
+
+    /// Blocks until the operating system has everything written before the call, so that it survives a process crash.
+    pub(super) fn flush(&self) -> Result<(), StorageError> {
+        self.write_journal().map(drop)
+    }
+
+    /// Like [`Self::flush`], but does nothing and returns false if that could wait for an fsync.
+    pub(super) fn try_flush(&self) -> Result<bool, StorageError> {
+        let Ok(mut writer) = self.journal.try_lock() else { return Ok(false) };
+        let mut unflushed = locked(&self.unflushed);
+        // While `unflushed` is locked, the record gains no pointer to a large row.
+        if unflushed.failure.is_some() || writer.journal.is_full() || self.values.needs_sync() {
+            return Ok(false);
+        }
+        self.take_pending(&mut unflushed, &mut writer);
+        drop(unflushed);
+        blocking(|| self.append(&mut writer)).inspect_err(|error| self.fail(error)).map(|()| true)
+    }
+
+    /// Blocks until everything written before the call is durable, so that it survives a power failure. The fsync does
+    /// not block callers of [`Self::flush`].
+    pub(super) fn sync(&self) -> Result<(), StorageError> {
+        let unsynced = self.write_journal()?;
+        unsynced.sync().inspect_err(|error| self.fail(error))
+    }
+
+    /// Records a failure: no later write is accepted.
+    fn fail(&self, error: &StorageError) {
+        locked(&self.unflushed).failure.get_or_insert_with(|| error.clone());
+        self.volume.fail(error);
+    }
+
+    /// Writes the pending record to the journal. If the file is full, starts a merge, provided there is free space for
+    /// it.
+    fn write_journal(&self) -> Result<Unsynced<F::File>, StorageError> {
+        let writer = &mut *locked(&self.journal);
+        // The failure is recorded while the journal is locked, so that no record is written after an incomplete one.
+        let rotation = (writer.journal.is_full() && self.can_merge()).then_some(Rotation::Continue);
+        self.write_pending(writer, rotation).inspect_err(|error| self.fail(error))
+    }
+
+    fn can_merge(&self) -> bool {
+        self.merge_bytes() < self.volume.usable_bytes()
+    }
+
+    /// Frees the space of overwritten and removed rows in the engine. May be slow.
+    ///
+    /// # Errors
+    /// `Full` if it skipped work for lack of free space.
+    pub(super) fn compact(&self) -> Result<(), StorageError> {
+        let merged = self.rotate_and_merge(Rotation::Continue);
+        let compacted = self.engine.reclaim();
+        self.sizes.measure(&*self.engine);
+        merged.and(compacted)
+    }
+
+    /// Blocks until every row written before the call is merged into the engine.
+    ///
+    /// # Errors
+    /// `Full` if there is no free space for the merge, in which case the journal keeps the rows.
+    pub(super) fn merge_all(&self) -> Result<(), StorageError> {
+        self.rotate_and_merge(Rotation::Close)
+    }
+
+    fn rotate_and_merge(&self, rotation: Rotation) -> Result<(), StorageError> {
+        let writer = &mut *locked(&self.journal);
+        if !self.can_merge() || self.engine.is_behind() {
+            return Err(StorageError::Full);
+        }
+        self.write_pending(writer, Some(rotation)).inspect_err(|error| self.fail(error))?;
+        // Keep the journal locked until the merge finishes: the next rotation relies on the engine having these rows.
+        match writer.merging.take().map(JoinHandle::join) {
+            Some(Err(_)) => Err(StorageError::Io(MERGE_PANICKED.into())),
+            _ => locked(&self.unflushed).failure.clone().map_or(Ok(()), Err),
+        }
+    }
+
+    /// Writes the pending record to the journal. With a `rotation`, also starts merging the rows of the old file.
+    fn write_pending(
+        &self,
+        writer: &mut JournalWriter<F::File>,
+        rotation: Option<Rotation>,
+    ) -> Result<Unsynced<F::File>, StorageError> {
+        let rotate = rotation.is_some();
+        if rotate && let Some(merging) = writer.merging.take() {
+            merging.join().map_err(|_| StorageError::Io(MERGE_PANICKED.into()))?;
+        }
+        let merging = {
+            let mut unflushed = locked(&self.unflushed);
+            if let Some(error) = &unflushed.failure {
+                return Err(error.clone());
+            }
+            if rotate {
+                unflushed.merging = Arc::new(std::mem::take(&mut unflushed.rows));
+            }
+            self.take_pending(&mut unflushed, writer);
+            rotate.then(|| Arc::clone(&unflushed.merging))
+        };
+        if writer.record.len() > 0 {
+            // Large rows must be durable before a record points to them.
+            self.values.sync()?;
+            self.append(writer)?;
+        }
+        if let Some(rows) = merging {
+            // Rotation makes the records durable, so the engine never has rows that the journal could lose in a power
+            // failure.
+            writer.journal.rotate()?;
+            if rotation == Some(Rotation::Continue) {
+                writer.journal.preallocate()?;
+            }
+            writer.merging = Some(self.merge(
+                rows,
+                writer.journal.previous_generation(),
+                std::mem::take(&mut writer.generation_bytes),
+            )?);
+        }
+        Ok(writer.journal.unsynced())
+    }
+
+    fn take_pending(&self, unflushed: &mut Unflushed, writer: &mut JournalWriter<F::File>) {
+        std::mem::swap(&mut unflushed.record, &mut writer.record);
+        writer.generation_bytes += wide(writer.record.len());
+        self.sizes.unmerged.fetch_add(wide(writer.record.len()), Ordering::Relaxed);
+        self.sizes.pending.store(0, Ordering::Relaxed);
+    }
+
+    /// Appends the record of [`Self::take_pending`], unless it is empty.
+    fn append(&self, writer: &mut JournalWriter<F::File>) -> Result<(), StorageError> {
+        if writer.record.len() > 0 {
+            writer.journal.append(&mut writer.record)?;
+            writer.record.clear();
+            self.sizes.journal.store(wide(writer.journal.bytes()), Ordering::Relaxed);
+        }
+        Ok(())
+    }
+
+    /// Merges the rows of a generation into the engine, on a separate thread.
+    fn merge(
+        &self,
+        rows: Arc<Rows>,
+        previous: PreviousGeneration<F::File>,
+        generation_bytes: u64,
+    ) -> Result<JoinHandle<()>, StorageError> {
+        let (engine, unflushed, sizes) =
+            (Arc::clone(&self.engine), Arc::clone(&self.unflushed), Arc::clone(&self.sizes));
+        let (volume, values) = (Arc::clone(&self.volume), Arc::clone(&self.values));
+        let merge = move || {
+            // Its guard must outlive `ahead.merging`, which hides the new pointers from a sweep.
+            let separated = values.separate_medium_rows(&rows);
+            let merged = (separated.as_ref().map_err(Clone::clone))
+                .and_then(|separated| engine.merge(separated.as_ref().map_or(&rows, |(rows, _)| rows)))
+                .and_then(|()| previous.release())
+                .inspect_err(|error| volume.fail(error));
+            sizes.measure(&*engine);
+            sizes.unmerged.fetch_sub(generation_bytes, Ordering::Relaxed);
+            let mut unflushed = locked(&unflushed);
+            match merged {
+                Ok(()) => (unflushed.merging, unflushed.merge_count) = (Arc::default(), unflushed.merge_count + 1),
+                Err(error) => unflushed.failure = Some(error),
+            }
+            drop(unflushed);
+            // Freeing many rows takes a while, so the lock is released first.
+            drop((separated, rows));
+        };
+        thread::Builder::new().name("merge".into()).spawn(merge).map_err(|error| StorageError::Io(error.to_string()))
+    }
+
+    /// Returns the size of all files in bytes.
+    pub(super) fn disk_bytes(&self) -> u64 {
+        let sizes = self.sizes.engine.load(Ordering::Relaxed) + self.sizes.journal.load(Ordering::Relaxed);
+        sizes + self.values.disk_bytes()
+    }
+
+    /// Returns the space that the engine will need for the unmerged rows. A B-tree may take twice their size, and an
+    /// LSM tree needs their size again for compaction.
+    pub(super) fn merge_bytes(&self) -> u64 {
+        2 * (self.sizes.unmerged.load(Ordering::Relaxed) + self.sizes.pending.load(Ordering::Relaxed))
+    }
+
+    /// Returns the space that must stay free for the engine.
+    pub(super) fn spare_bytes(&self) -> u64 {
+        self.sizes.spare.load(Ordering::Relaxed) + self.merge_bytes()
+    }
+
+    /// Returns the space inside the engine's files that new rows can reuse.
+    pub(super) fn reusable_bytes(&self) -> u64 {
+        self.sizes.reusable.load(Ordering::Relaxed)
+    }
+}
+
+impl<F: Folder> Drop for Journaled<F> {
+    fn drop(&mut self) {
+        let writer = self.journal.get_mut().unwrap_or_else(PoisonError::into_inner);
+        if let Some(merging) = writer.merging.take() {
+            // If the merge has failed, the journal still has the rows.
+            let _ = merging.join();
+        }
+    }
+}
