@@ -1,4 +1,4 @@
-//! Fuzzes stored rows. See `quorate::server::untrusted::record`.
+//! Fuzzes stored rows. See `quorate_protocol::untrusted::record`.
 #![no_main]
 
-libfuzzer_sys::fuzz_target!(|bytes: &[u8]| quorate::server::untrusted::record(bytes));
+libfuzzer_sys::fuzz_target!(|bytes: &[u8]| quorate_protocol::untrusted::record(bytes));

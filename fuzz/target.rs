@@ -1,4 +1,4 @@
-//! Fuzzes request paths and query strings. See `quorate::server::untrusted::target`.
+//! Fuzzes request paths and query strings. See `quorate_server::untrusted::target`.
 #![no_main]
 
-libfuzzer_sys::fuzz_target!(|bytes: &[u8]| quorate::server::untrusted::target(bytes));
+libfuzzer_sys::fuzz_target!(|bytes: &[u8]| quorate_server::untrusted::target(bytes));

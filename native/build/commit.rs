@@ -6,6 +6,19 @@ use std::process::Command;
 
 /// Names the commit where the source has no git repository, as in a container build.
 const VARIABLE: &str = "QUORATE_COMMIT";
+/// The sources of the binary. An edit of one makes it `-dirty`.
+const SOURCES: [&str; 10] = [
+    "src",
+    "api/src",
+    "client/src",
+    "collection/src",
+    "local/src",
+    "redis/src",
+    "server/src",
+    "storage/src",
+    "../core/src",
+    "../core/sim/src",
+];
 
 /// Passes the commit to the compiler, with `-dirty` if the source differs from it.
 pub(crate) fn export(root: &Path, is_release: bool) {
@@ -24,8 +37,9 @@ pub(crate) fn export(root: &Path, is_release: bool) {
     let commit = env::var(VARIABLE).ok().filter(|commit| !commit.is_empty()).or_else(described);
     println!("cargo::rustc-env=BUILD_COMMIT={}", commit.as_deref().unwrap_or("unknown"));
     println!("cargo::rerun-if-env-changed={VARIABLE}");
-    println!("cargo::rerun-if-changed=src");
-    println!("cargo::rerun-if-changed=../core/src");
+    for source in SOURCES {
+        println!("cargo::rerun-if-changed={source}");
+    }
     // A commit alone does not rebuild a development binary.
     let reflog = git(&["rev-parse", "--git-path", "logs/HEAD"]).map(|path| root.join(path));
     if let Some(reflog) = reflog.filter(|path| is_release && path.exists()) {

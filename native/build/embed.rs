@@ -1,4 +1,4 @@
-//! Generates the table of web UI files that `src/server/page` includes: content type, raw bytes and compressed bytes.
+//! Generates the table of web UI files that `src/build.rs` includes: content type, raw bytes and compressed bytes.
 
 use std::fmt::Write as _;
 use std::fs;
@@ -50,7 +50,7 @@ fn collect(directory: &Path, prefix: &str, files: &mut Vec<(String, Vec<u8>)>) -
 /// Writes one file, raw and compressed, and returns its line of the table.
 fn file(out: &Path, index: usize, path: &str, bytes: &[u8]) -> io::Result<String> {
     let content_type = content_type(path).ok_or_else(|| {
-        io::Error::other(format!("{path}: the extension has no content type in native/src/server/page/content_type.rs"))
+        io::Error::other(format!("{path}: the extension has no content type in native/server/src/page/content_type.rs"))
     })?;
     let raw = out.join(format!("page_{index}.raw"));
     fs::write(&raw, bytes)?;

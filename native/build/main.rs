@@ -6,7 +6,7 @@
 
 mod commit;
 #[cfg(feature = "page")]
-#[path = "../src/server/page/content_type.rs"]
+#[path = "../server/src/page/content_type.rs"]
 mod content_type;
 #[cfg(feature = "page")]
 mod embed;

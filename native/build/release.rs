@@ -11,11 +11,13 @@ use super::{embed, variable, wasm_target};
 /// The environment variable that points to a prebuilt web UI.
 const PREBUILT: &str = "QUORATE_PAGE_DIRECTORY";
 /// The sources of the web UI, relative to the root of the repository.
-const SOURCES: [&str; 15] = [
+const SOURCES: [&str; 17] = [
     "Cargo.lock",
     "Cargo.toml",
     "core/Cargo.toml",
     "core/src",
+    "core/sim/Cargo.toml",
+    "core/sim/src",
     "native/api/src",
     "native/collection/src",
     "wasm/Cargo.toml",

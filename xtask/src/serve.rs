@@ -1,7 +1,7 @@
 //! `cargo xtask serve`: builds and serves the playground, and rebuilds it when a source file changes. It does what
 //! `trunk serve` does, without the minutes that it takes to compile Trunk.
 
-#[path = "../../native/src/server/page/content_type.rs"]
+#[path = "../../native/server/src/page/content_type.rs"]
 mod content_type;
 mod http;
 

@@ -1,4 +1,7 @@
-//! Helpers shared by the protocol tests: node names, and the location of the recorded schedules.
+//! Helpers shared by the protocol tests: node names, and the location of the recorded schedules. Also the core's
+//! fuzz targets.
+
+pub mod untrusted;
 
 use std::path::{Path, PathBuf};
 

@@ -29,6 +29,7 @@ mod store_identity;
 mod strong;
 mod support;
 mod tombstone_gc;
+mod untrusted_input;
 mod user_events;
 mod versions;
 mod voters;

@@ -6,9 +6,9 @@ use std::iter::Peekable;
 use std::path::{Path, PathBuf};
 
 use clap::Subcommand;
+use quorate_server::observability::audit_chain::Link;
 
 use super::backup::source;
-use crate::server::observability::audit_chain::Link;
 
 #[derive(Debug, Subcommand)]
 pub(super) enum AuditCommand {

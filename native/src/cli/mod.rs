@@ -1,6 +1,5 @@
 //! The command line: its arguments, each command with its output, and the exit codes, which are 0 for success, 1 for a
 //! failed command, 2 for a usage error and 3 for a change of unknown outcome.
-//! Commands may use [`crate::server`], which never uses them.
 
 mod audit;
 mod backup;
@@ -23,6 +22,11 @@ use clap::builder::{PathBufValueParser, Resettable, TypedValueParser as _};
 use clap::{Args, CommandFactory as _, FromArgMatches as _, Parser, Subcommand};
 use clap_complete::Shell;
 use futures_util::TryFutureExt as _;
+use quorate_server::config::{self, Options, Running, Settings, Sources};
+use quorate_server::observability::logging::{self, Log};
+use quorate_server::process::reload::Reloads;
+use quorate_server::process::signals::{self, ReloadSignals};
+use quorate_server::serve::{self, ServeError};
 use quorate_storage::{self as storage, OpenError};
 
 use self::bench::BenchArguments;
@@ -31,12 +35,7 @@ use self::console::Stdout;
 use self::demo::DemoArguments;
 use self::remote::error::ClientError;
 use self::sim::{SimArguments, SimError};
-use crate::server::config::{self, Options, Running, Settings, Sources};
-use crate::server::observability::logging::{self, Log};
-use crate::server::page;
-use crate::server::process::reload::Reloads;
-use crate::server::process::signals::{self, ReloadSignals};
-use crate::server::serve::{self, ServeError};
+use crate::build::{BUILD, VERSION};
 
 /// The exit code for a usage error.
 const USAGE: u8 = 2;
@@ -47,7 +46,7 @@ const CORRUPT: u8 = 65;
 
 /// A replicated key-value store that stays available while nodes fail.
 #[derive(Debug, Parser)]
-#[command(name = "quorate", version = crate::version::FULL, arg_required_else_help = true)]
+#[command(name = "quorate", version = VERSION, arg_required_else_help = true)]
 struct Cli {
     #[command(subcommand)]
     command: Command,
@@ -241,7 +240,7 @@ fn print(text: impl std::fmt::Display) -> ExitCode {
 }
 
 fn write_page(out: &Path) -> ExitCode {
-    match page::export(out) {
+    match commands::page::export(BUILD.page, out) {
         Ok(files) => {
             print(format_args!("wrote {files} files to {}: serve that directory and open index.html\n", out.display()))
         }
@@ -258,7 +257,7 @@ fn repair(data_dir: &Path) -> ExitCode {
 
 fn serve_node(arguments: ServeArguments) -> ExitCode {
     let mut builder = quorate_storage::blocking::runtime_builder();
-    builder.thread_name("io-worker").on_thread_park(crate::server::process::yielding::yield_if_quick);
+    builder.thread_name("io-worker").on_thread_park(quorate_server::process::yielding::yield_if_quick);
     let runtime = match builder.worker_threads(config::connection_threads()).enable_all().build() {
         Ok(runtime) => runtime,
         Err(error) => return fail(&error, 1),
@@ -298,7 +297,7 @@ async fn run_node(arguments: ServeArguments) -> ExitCode {
     let given = Arc::new(running.options());
     reloads.add(Arc::new(running));
     tokio::spawn(signals.obey(reloads.clone()));
-    let code = match serve::serve_with_options(settings, given, &reloads).await {
+    let code = match serve::serve(settings, BUILD, given, &reloads).await {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
             let is_corrupt =

@@ -1,4 +1,4 @@
-//! `cargo xtask fuzz`: runs a coverage-guided fuzzer on all untrusted input (`native/src/server/untrusted.rs`). An input that
+//! `cargo xtask fuzz`: runs a coverage-guided fuzzer on all untrusted input (`native/server/src/untrusted.rs`). An input that
 //! causes a crash is saved, and fails the command.
 //!
 //! Builds and findings go to `target/fuzz`. So does the corpus, from which the next run continues.

@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use crate::{code, files, none};
 
 /// Returns a file's module path from its crate root: `server`, `http` for
-/// `native/src/server/http/diagnostics/profile/mod.rs`.
+/// `native/server/src/http/diagnostics/profile/mod.rs`.
 fn module_of(name: &str) -> Vec<&str> {
     let below = name.split_once("/src/").map_or("", |(_, below)| below);
     let below = below.strip_suffix(".rs").unwrap_or(below);

@@ -44,12 +44,6 @@ fn files(extension: &str) -> Vec<(String, String)> {
     found
 }
 
-/// Returns the core's sources, except test files, as the path below `core/src/` and the text.
-fn core_sources() -> impl Iterator<Item = (String, String)> {
-    let below_core = |(name, text): (String, String)| Some((name.strip_prefix("core/src/")?.to_owned(), text));
-    files("rs").into_iter().filter_map(below_core).filter(|(name, _)| !name.ends_with("tests.rs"))
-}
-
 /// Returns a file's code, without comments and test modules.
 fn code(text: &str) -> String {
     let is_inline = |at: &usize| text[*at..].lines().nth(1).is_some_and(|line| line.ends_with('{'));
@@ -110,17 +104,20 @@ fn no_markers_of_unfinished_work_remain() {
 }
 
 #[test]
-fn the_core_cannot_do_io() {
+fn the_core_and_the_simulator_cannot_do_io() {
     let mut problems = Vec::new();
-    let library = fs::read_to_string(root().join("core/src/lib.rs")).expect("the core's root");
-    for attribute in ["#![no_std]", "#![forbid(unsafe_code)]"] {
-        if !library.lines().any(|line| line == attribute) {
-            problems.push(format!("core/src/lib.rs should have a line {attribute}"));
+    for directory in ["core/src/", "core/sim/src/"] {
+        let library = fs::read_to_string(root().join(directory).join("lib.rs")).expect("the crate's root");
+        for attribute in ["#![no_std]", "#![forbid(unsafe_code)]"] {
+            if !library.lines().any(|line| line == attribute) {
+                problems.push(format!("{directory}lib.rs should have a line {attribute}"));
+            }
         }
-    }
-    for (name, text) in core_sources() {
-        if code(&text).replace("#[cfg(test)]\nextern crate std;", "").contains("extern crate std") {
-            problems.push(format!("core/src/{name} links the standard library outside tests"));
+        let is_source = |name: &str| name.starts_with(directory) && !name.ends_with("tests.rs");
+        for (name, text) in files("rs").into_iter().filter(|(name, _)| is_source(name)) {
+            if code(&text).replace("#[cfg(test)]\nextern crate std;", "").contains("extern crate std") {
+                problems.push(format!("{name} links the standard library outside tests"));
+            }
         }
     }
     none(&problems);
@@ -149,14 +146,29 @@ fn workspace_crates_have_only_the_allowed_dependencies() {
     let mut problems = Vec::new();
     for (package, used) in dependencies() {
         let allowed = match package.as_str() {
-            "quorate" => {
-                &["quorate-client", "quorate-collection", "quorate-core", "quorate-local", "quorate-redis"][..]
+            "quorate" => &[
+                "quorate-api",
+                "quorate-client",
+                "quorate-collection",
+                "quorate-core",
+                "quorate-local",
+                "quorate-redis",
+                "quorate-server",
+                "quorate-sim",
+                "quorate-storage",
+            ][..],
+            "quorate-server" => {
+                &["quorate-api", "quorate-client", "quorate-core", "quorate-local", "quorate-redis", "quorate-storage"]
             }
-            "quorate-protocol" | "quorate-wasm" => &["quorate-core"],
+            // Its contract test also runs against the simulated disk.
+            "quorate-storage" => &["quorate-core", "quorate-local", "quorate-sim"],
+            "quorate-client" => &["quorate-api"],
             "quorate-redis" => &["quorate-collection", "quorate-core"],
-            "quorate-web" => &["quorate-client", "quorate-collection", "quorate-core"],
+            "quorate-sim" => &["quorate-core"],
+            "quorate-protocol" | "quorate-wasm" => &["quorate-core", "quorate-sim"],
+            "quorate-web" => &["quorate-api", "quorate-collection", "quorate-core", "quorate-sim"],
             "xtask" => &["quorate-local"],
-            "quorate-client" | "quorate-collection" | "quorate-core" | "quorate-local" | "xtask-bindgen"
+            "quorate-api" | "quorate-collection" | "quorate-core" | "quorate-local" | "xtask-bindgen"
             | "xtask-others" => &[],
             _ => panic!("the package {package} has no rule here"),
         };
@@ -174,7 +186,8 @@ fn the_client_is_small_and_portable() {
     let text = String::from_utf8_lossy(&output.stdout);
     let packages: BTreeSet<&str> = text.lines().map(|line| line.trim_end_matches(" (*)")).collect();
     assert!((1..=CLIENT_PACKAGES_MAX).contains(&packages.len()), "{packages:#?}");
-    for (name, text) in files("rs").iter().filter(|(name, _)| name.starts_with("native/client/")) {
+    let is_client = |name: &str| name.starts_with("native/client/") || name.starts_with("native/api/");
+    for (name, text) in files("rs").iter().filter(|(name, _)| is_client(name)) {
         assert!(!text.contains("::unix"), "{name} would not compile on Windows");
     }
 }

@@ -4,7 +4,7 @@ use crate::{code, files, none};
 
 /// Returns the path and the code of each source file of the core and the server, except the simulator and tests.
 fn node_sources() -> impl Iterator<Item = (String, String)> {
-    let is_node = |name: &str| name.starts_with("core/src/") || name.starts_with("native/src/");
+    let is_node = |name: &str| name.starts_with("core/src/") || (name.starts_with("native/") && name.contains("/src/"));
     let is_exempt = |name: &str| name.contains("/sim/") || name.contains("/tests/") || name.ends_with("tests.rs");
     let sources = files("rs").into_iter().filter(move |(name, _)| is_node(name) && !is_exempt(name));
     sources.map(|(name, text)| (name, code(&text)))

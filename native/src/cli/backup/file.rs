@@ -4,13 +4,13 @@
 use std::io::{self, BufRead, Write};
 
 use quorate_core::id::Key;
+use quorate_server::text;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use xxhash_rust::xxh64::xxh64;
 
 use super::gap::Gap;
 use super::value::SavedValue;
-use crate::text;
 
 /// The format version of a backup without strong keys.
 const FORMAT: u32 = 1;

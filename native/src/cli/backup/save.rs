@@ -10,6 +10,8 @@ use quorate_client::transport::{PROBE, Response};
 use quorate_client::{Client, Error, ErrorKind};
 use quorate_core::hash::Position;
 use quorate_core::listing::{cursor_text, parse_cursor};
+use quorate_server::epoch;
+use quorate_server::limits::LIST_KEYS_MAX;
 
 use super::file::{Head, SavedKey, Tail, Writer};
 use super::gap::Gap;
@@ -19,8 +21,6 @@ use super::strong::StrongScan;
 use super::value::{SavedValue, Visibility, listed_key, without_replaced};
 use crate::cli::remote::progress::Progress;
 use crate::cli::remote::window::Window;
-use crate::epoch;
-use crate::server::limits::LIST_KEYS_MAX;
 
 /// The keys in the first page, and in every page while the links are slow.
 const PAGE_KEYS_MIN: usize = 16;

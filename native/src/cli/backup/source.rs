@@ -6,7 +6,7 @@ use std::path::Path;
 
 use flate2::read::MultiGzDecoder;
 
-use crate::text;
+use quorate_server::text;
 
 /// The magic numbers of other compression formats, and the tools that decompress them.
 const COMPRESSED: [(&[u8], &str); 4] =

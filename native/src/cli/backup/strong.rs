@@ -5,12 +5,12 @@ use quorate_api::{StrongEntry, StrongListResponse};
 use quorate_client::raw::parse;
 use quorate_client::{Client, Error, ErrorKind};
 use quorate_core::cluster_version::ClusterVersion;
+use quorate_server::epoch;
 
 use super::file::SavedStrong;
 use super::gap::Gap;
 use super::requests;
 use super::value::{SavedValue, listed_key};
-use crate::epoch;
 
 /// A scan in key order.
 pub(super) struct StrongScan<'a> {

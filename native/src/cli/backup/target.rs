@@ -13,7 +13,7 @@ use nix::sys::signal::{SigSet, Signal, raise};
 use rustix::io::Errno;
 use tempfile::TempPath;
 
-use crate::server::process::signals;
+use quorate_server::process::signals;
 
 /// The maximum number of symbolic links to follow, as in Linux.
 const LINKS_MAX: usize = 40;

@@ -4,11 +4,11 @@ use std::io::BufRead;
 
 use quorate_client::Error;
 use quorate_core::limits;
+use quorate_server::epoch;
 use serde::Serialize;
 
 use super::file::{FileError, Reader, Saved, SavedKey, SavedStrong};
 use super::gap::Gap;
-use crate::epoch;
 
 /// A summary of an intact backup.
 #[derive(Debug, Default, Serialize)]

@@ -8,13 +8,13 @@ use quorate_client::raw::parse;
 use quorate_client::{Client, Error, ErrorKind, Value};
 use quorate_core::id::Key;
 use quorate_core::limits::{SIBLING_BYTES_MAX, SIBLINGS_MAX};
+use quorate_server::epoch;
 use serde_json::value::RawValue;
 
 use super::crdt;
 use super::file::{Saved, SavedKey, SavedStrong};
 use super::requests::{self, Expiring, execute_step, get_step, put_step};
 use super::value::{SavedValue, Visibility, is_malformed, ttl_s, without_replaced};
-use crate::epoch;
 
 /// Expiry times that are this close count as equal. TTLs are rounded up to seconds when they are read and when they are written.
 const EXPIRY_TOLERANCE_MS: u64 = 3_000;

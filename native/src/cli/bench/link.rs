@@ -9,12 +9,12 @@ use std::pin::Pin;
 use httparse::Status;
 use quorate_api::{CLUSTER, CONTEXT};
 use quorate_client::transport::{Access, ConnectionError, Endpoint, connect};
+use quorate_server::security::tls::Duplex;
 use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::time::{Instant, Sleep, sleep};
 
 use super::REQUEST_TIMEOUT;
 use super::tally::Failure;
-use crate::server::security::tls::Duplex;
 
 /// The headers that general-purpose clients add to every request.
 const USUAL_HEADERS: &str = concat!("user-agent: quorate-bench/", env!("CARGO_PKG_VERSION"), "\r\naccept: */*\r\n");

@@ -24,6 +24,8 @@ use clap::{Args, value_parser};
 use futures_util::future::join_all;
 use quorate_client::raw::TRY_MAX;
 use quorate_client::transport::{self, Access, ConnectionError};
+use quorate_server::config::{DurationSetting, Endpoint, Size};
+use quorate_server::security::tls::TlsError;
 use tokio::task::JoinSet;
 
 use self::choice::Mix;
@@ -37,8 +39,6 @@ use self::values::Values;
 use crate::cli::console;
 use crate::cli::remote::arguments::ClientArguments;
 use crate::cli::remote::error::ClientError;
-use crate::server::config::{DurationSetting, Endpoint, Size};
-use crate::server::security::tls::TlsError;
 
 /// The timeout of one operation.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
@@ -103,7 +103,7 @@ pub struct BenchArguments {
 }
 
 fn parse_length(text: &str) -> Result<Duration, String> {
-    let DurationSetting(length) = text.parse().map_err(|error: crate::server::config::UnitError| error.to_string())?;
+    let DurationSetting(length) = text.parse().map_err(|error: quorate_server::config::UnitError| error.to_string())?;
     if length.is_zero() || length > LENGTH_MAX {
         return Err("the duration must be above 0 and at most 24h".into());
     }
@@ -121,7 +121,7 @@ fn parse_share(text: &str) -> Result<f64, String> {
 }
 
 fn parse_value_size(text: &str) -> Result<usize, String> {
-    let Size(bytes) = text.parse().map_err(|error: crate::server::config::UnitError| error.to_string())?;
+    let Size(bytes) = text.parse().map_err(|error: quorate_server::config::UnitError| error.to_string())?;
     if bytes > VALUE_MAX_BYTES {
         return Err("the value size must be at most 16MiB".into());
     }

@@ -6,11 +6,11 @@ use quorate_api::{DATA, STRONG_DATA};
 use quorate_client::Error;
 use quorate_client::raw::{Group, Layout, TRY_MAX};
 use quorate_client::transport::{Access, Connection, ConnectionError, Endpoint};
+use quorate_server::config;
 
 use super::link::Link;
 use super::{BenchError, REQUEST_TIMEOUT};
 use crate::cli::console;
-use crate::server::config;
 
 /// The nodes under load.
 #[derive(Debug)]

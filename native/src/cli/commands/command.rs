@@ -13,6 +13,7 @@ use quorate_client::transport::Call;
 use quorate_client::{Quorum, WriteOptions};
 use quorate_core::id::Region;
 use quorate_core::membership::Member;
+use quorate_server::config::DurationSetting;
 use serde_json::json;
 
 use super::crdts::{self, CrdtCommand};
@@ -29,7 +30,6 @@ use crate::cli::remote::arguments::ClientArguments;
 use crate::cli::remote::error::ClientError;
 use crate::cli::remote::output::{encoded, parsed, show};
 use crate::cli::remote::table;
-use crate::server::config::DurationSetting;
 
 /// The commands that send requests to a cluster.
 #[derive(Clone, Debug, Subcommand)]

@@ -5,12 +5,12 @@ use std::io;
 use clap::{Args, Subcommand};
 use quorate_api::WriteResponse;
 use quorate_client::{Change, Quorum, WriteOptions};
+use quorate_server::config::DurationSetting;
 
 use super::keys::{inferred_value, parse_quorum};
 use crate::cli::remote::arguments::ClientArguments;
 use crate::cli::remote::error::ClientError;
 use crate::cli::remote::output::show_body;
-use crate::server::config::DurationSetting;
 
 /// The commands that change a CRDT or a TTL.
 #[derive(Clone, Debug, Subcommand)]

@@ -8,13 +8,13 @@ use hyper::StatusCode;
 use quorate_api::{AffectedKeys, AffectedShare, DATA, NodeWarning, STRONG_DATA, StatusResponse, WithWarnings};
 use quorate_client::transport::{Call, Response, first_success};
 use quorate_core::cluster_version::ClusterVersion;
+use quorate_server::config::Endpoint;
 use serde_json::json;
 
 use super::status::affected_texts;
 use crate::cli::remote::arguments::ClientArguments;
 use crate::cli::remote::error::ClientError;
 use crate::cli::remote::output::{accepted, print_json};
-use crate::server::config::Endpoint;
 
 /// The key and the query of the quorum reads. The key need not exist.
 const READ: &str = "quorate-health?timeout_ms=3000";

@@ -9,13 +9,13 @@ use bytes::Bytes;
 use quorate_api::{ReadResponse, ReplicationResult, StoredValue, WriteResponse};
 use quorate_client::raw::Request;
 use quorate_client::{Quorum, ReadOptions, WriteOptions};
+use quorate_server::text;
 use serde_json::value::RawValue;
 
 use crate::cli::console;
 use crate::cli::remote::arguments::ClientArguments;
 use crate::cli::remote::error::ClientError;
 use crate::cli::remote::output::show_body;
-use crate::text;
 
 /// Reads a key and prints it; with `raw`, prints only the stored bytes.
 pub(super) async fn get(

@@ -11,12 +11,10 @@ mod keys;
 mod list;
 pub(crate) mod lock;
 mod ownership;
+pub(crate) mod page;
 mod record;
 mod status;
 mod strong_keys;
 mod upgrade;
 
 pub use command::{ClientCommand, run};
-pub use events::EventsArguments;
-pub use health::HealthArguments;
-pub use ownership::{ChangeArguments, ChangeMode, LayoutCommand, OwnershipCommand};

@@ -15,6 +15,7 @@ use quorate_api::{
 use quorate_client::transport::{Call, Response};
 use quorate_core::config::Strategy;
 use quorate_core::id::{NodeId, Region};
+use quorate_server::config::{DurationSetting, Endpoint, parse_endpoint, parse_strategy};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
@@ -22,7 +23,6 @@ use crate::cli::remote::arguments::ClientArguments;
 use crate::cli::remote::error::ClientError;
 use crate::cli::remote::output::{accepted, parsed, print_json, show};
 use crate::cli::remote::table;
-use crate::server::config::{DurationSetting, Endpoint, parse_endpoint, parse_strategy};
 
 /// How often `--yes` plans again because the layout has changed.
 const REPLANS_MAX: u32 = 5;

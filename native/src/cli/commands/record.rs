@@ -13,6 +13,9 @@ use quorate_api::{CLUSTER, ErrorBody};
 use quorate_client::transport;
 use quorate_core::id::Key;
 use quorate_core::view::{LiveMessage, LoadView, WatchView};
+use quorate_server::config::{DurationSetting, Endpoint, UnitError};
+use quorate_server::security::tls::Duplex;
+use quorate_server::text;
 use quorate_sim::TraceChecker;
 use tokio::time::{sleep, timeout};
 use tokio_tungstenite::tungstenite::client::IntoClientRequest as _;
@@ -23,9 +26,6 @@ use tokio_tungstenite::{WebSocketStream, client_async_with_config};
 use crate::cli::console;
 use crate::cli::remote::arguments::ClientArguments;
 use crate::cli::remote::error::ClientError;
-use crate::server::config::{DurationSetting, Endpoint, UnitError};
-use crate::server::security::tls::Duplex;
-use crate::text;
 
 /// The maximum length of a recording.
 const LENGTH_MAX: Duration = Duration::from_secs(60 * 60);

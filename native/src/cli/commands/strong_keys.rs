@@ -12,6 +12,7 @@ use quorate_client::Error;
 use quorate_client::strong::{Condition, Entry, Event, KeyEvent, Outcome, Step, StepResult, Transaction};
 use quorate_client::transport::Call;
 use quorate_core::id::NodeId;
+use quorate_server::config::DurationSetting;
 use serde_json::value::RawValue;
 use serde_json::{Value, json};
 
@@ -23,7 +24,6 @@ use crate::cli::remote::error::ClientError;
 use crate::cli::remote::output::{print_json, show, show_body};
 use crate::cli::remote::progress::Progress;
 use crate::cli::remote::table;
-use crate::server::config::DurationSetting;
 
 /// The subcommands of `quorate strong`.
 #[derive(Clone, Debug, Subcommand)]
@@ -352,7 +352,7 @@ fn read(argument: String) -> Result<String, ClientError> {
         Some(path) => (path, fs::read(path)),
         None => return Ok(argument),
     };
-    let text = bytes.and_then(|bytes| crate::text::decode(&bytes).map_err(io::Error::other));
+    let text = bytes.and_then(|bytes| quorate_server::text::decode(&bytes).map_err(io::Error::other));
     Ok(text.map_err(|error| Error::invalid(format!("the transaction cannot be read from {name}: {error}")))?)
 }
 

@@ -9,10 +9,10 @@ use std::path::PathBuf;
 
 use quorate_core::id::Address;
 use quorate_local::{Process, log_tail, redis_flags, serve, terminate};
+use quorate_server::config::Endpoint;
 use tempfile::TempDir;
 
 use super::DemoError;
-use crate::server::config::Endpoint;
 
 /// A node has a port for HTTP, and two for the Redis protocol.
 const PORTS_PER_NODE: u16 = 3;

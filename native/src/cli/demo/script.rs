@@ -4,6 +4,7 @@ use std::io::Write;
 use std::time::{Duration, Instant};
 
 use quorate_api::RingResponse;
+use quorate_server::config::Endpoint;
 use tokio::time::sleep;
 
 use super::nodes::Nodes;
@@ -11,7 +12,6 @@ use super::report::{Phase, Report};
 use super::ring;
 use super::{DemoArguments, DemoError, views};
 use crate::cli::load::{Load, Pace, Written};
-use crate::server::config::Endpoint;
 
 /// The background load.
 const PACE: Pace = Pace { clients: 4, pause: Duration::from_millis(5) };

@@ -10,14 +10,14 @@ use clap::Args;
 use percent_encoding::percent_decode_str;
 use quorate_client::transport::{Endpoint, tls};
 use quorate_client::{TlsClient, TlsError};
+use quorate_server::config::DurationSetting;
+use quorate_server::text;
 use rustls::RootCertStore;
 use rustls::crypto::ring;
 use rustls::pki_types::PrivateKeyDer;
 use rustls::pki_types::pem::PemObject as _;
 
 use super::connection::Connection;
-use crate::server::config::DurationSetting;
-use crate::text;
 
 /// The bundles of public CAs on Debian, Red Hat, and macOS or Alpine.
 const SYSTEM_CAS: [&str; 3] =

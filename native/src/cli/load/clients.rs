@@ -7,13 +7,13 @@ use std::time::{Duration, Instant};
 use hyper::StatusCode;
 use quorate_client::transport::Connection;
 use quorate_core::rng::Rng;
+use quorate_server::config::Endpoint;
 use tokio::task::JoinSet;
 use tokio::time::sleep;
 
 use super::requests;
 use super::statistics::{Failed, Outcome, Sample, Statistics};
 use super::written::Written;
-use crate::server::config::Endpoint;
 
 /// The number of write-read rounds after which a client moves to the next node, to spread the load.
 const ROUNDS_PER_NODE: u64 = 50;

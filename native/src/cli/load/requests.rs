@@ -9,7 +9,7 @@ use quorate_api::{DATA, ReadResponse};
 use quorate_client::transport::{Access, Connection, ConnectionError, Response};
 use serde_json::value::RawValue;
 
-use crate::server::config::Endpoint;
+use quorate_server::config::Endpoint;
 
 /// The timeout of one attempt, including the time to connect.
 const TIMEOUT: Duration = Duration::from_secs(2);

@@ -7,11 +7,11 @@ use std::time::{Duration, Instant};
 use hyper::StatusCode;
 use quorate_client::transport::Connection;
 use quorate_core::id::Key;
+use quorate_server::config::Endpoint;
 use tokio::task::JoinSet;
 use tokio::time::sleep;
 
 use super::requests;
-use crate::server::config::Endpoint;
 
 /// The number of concurrent readers.
 const READERS: usize = 8;

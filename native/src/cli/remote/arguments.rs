@@ -10,11 +10,11 @@ use clap::builder::{PathBufValueParser, TypedValueParser};
 use hyper::Method;
 use quorate_client::transport::{Access, Call, ClusterPin, ConnectionError, PROBE, Response, Streamed, first_success};
 use quorate_client::{Client, ClientOptions, ErrorKind};
+use quorate_server::config::{Endpoint, list_items, parse_endpoint, path_without_line_end};
+use quorate_server::security::tls::TlsClient;
+use quorate_server::security::tokens;
 
 use super::error::ClientError;
-use crate::server::config::{Endpoint, list_items, parse_endpoint, path_without_line_end};
-use crate::server::security::tls::TlsClient;
-use crate::server::security::tokens;
 
 /// The flags common to all client commands: endpoints, credentials and output format.
 #[derive(Args, Clone, Debug)]

@@ -4,7 +4,7 @@ use std::io;
 
 use quorate_client::transport::ConnectionError;
 
-use crate::server::security::tls::TlsError;
+use quorate_server::security::tls::TlsError;
 
 /// The failure of a command.
 #[derive(Debug, thiserror::Error)]

@@ -4,11 +4,11 @@ use std::collections::BTreeSet;
 use std::io;
 use std::path::Path;
 
+use quorate_server::text;
 use quorate_sim::{Recorded, Schedule, node_name};
 use serde_json::Value;
 
 use super::SimError;
-use crate::text;
 
 /// Fields of an action that name a node.
 const NODE_FIELDS: [&str; 3] = ["node", "from", "to"];
@@ -134,7 +134,9 @@ mod tests {
         let recorded = recorded(7, quorate_sim::Mode::Safety);
         let text = std::fs::read_to_string(&path).expect("read");
         assert!(text.starts_with("{\n  \"about\": \"what it shows\",\n  \"setting\": {"), "{text:.80}");
-        for marked in text::tests::marked(&text) {
+        let text = format!("\u{feff}{text}");
+        let utf16 = |bytes: fn(u16) -> [u8; 2]| text.encode_utf16().flat_map(bytes).collect::<Vec<u8>>();
+        for marked in [text.as_bytes().to_vec(), utf16(u16::to_le_bytes), utf16(u16::to_be_bytes)] {
             assert_eq!(read(marked).expect("read"), recorded);
         }
     }

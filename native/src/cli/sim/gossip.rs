@@ -8,12 +8,12 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use quorate_core::config::Timing;
+use quorate_server::process::memory::resident_bytes;
 use quorate_sim::gossip::{Cluster, Quantiles, Setting, heal, list, rounds_until_all, stalls, watch};
 use rustix::time::{ClockId, clock_gettime};
 
 use super::progress::Progress;
 use super::summary::number;
-use crate::server::process::memory::resident_bytes;
 
 /// Packet loss rates in percent. The highest is measured only in smaller clusters.
 const LOSSES: [u32; 3] = [0, 5, 25];

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use crate::support::{Cluster, Node, TIMEOUT, eventually, wait_until};
 use quorate::cli::load::{Load, Pace, Statistics, Written};
-use quorate::server::config::Endpoint;
+use quorate_server::config::Endpoint;
 use serde_json::json;
 use tokio::runtime::Runtime;
 

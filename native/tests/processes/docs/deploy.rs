@@ -33,7 +33,7 @@ fn the_example_configuration_uses_only_known_keys() {
         let others = example.lines().filter(|line| !line.starts_with(&format!("{key} =")));
         let lines: Vec<&str> = others.chain([commented.trim_start_matches('#')]).collect();
         let file = write_file(&root, "quorate.toml", &lines.join("\n"));
-        let options = quorate::server::config::from_file(Path::new(&file));
+        let options = quorate_server::config::from_file(Path::new(&file));
         assert!(options.is_ok(), "{commented}: {options:?}");
     }
     assert!(keys > 10, "the example has commented-out keys");

@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use flate2::Compression;
 use flate2::write::GzEncoder;
-use quorate::server::limits::{self as server, Shares};
 use quorate_core::limits as core;
+use quorate_server::limits::{self as server, Shares};
 use serde_json::json;
 
 use crate::support::{Cluster, Node, wait_until};

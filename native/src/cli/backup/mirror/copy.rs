@@ -9,6 +9,7 @@ use quorate_api::{FeedEntry, ListResponse};
 use quorate_client::raw::{Request, parse};
 use quorate_client::{Error, WriteOptions};
 use quorate_core::id::Key;
+use quorate_server::epoch;
 
 use super::report::Counts;
 use super::side::{Side, is_about_the_key};
@@ -18,7 +19,6 @@ use crate::cli::backup::value::{SavedValue, listed_key};
 use crate::cli::backup::write::{self, Outcome, Policy};
 use crate::cli::console;
 use crate::cli::remote::error::ClientError;
-use crate::epoch;
 
 /// The number of keys that are written concurrently.
 const CONCURRENCY: usize = 32;

@@ -15,6 +15,7 @@ use quorate_api::{FeedEntry, FeedResponse};
 use quorate_client::raw::parse;
 use quorate_client::transport::Response;
 use quorate_client::{Error, ErrorKind};
+use quorate_server::epoch;
 use tokio::time::sleep;
 
 use self::copy::Copier;
@@ -24,7 +25,6 @@ use self::state::{State, StateFile};
 use crate::cli::console;
 use crate::cli::remote::arguments::{ClientArguments, TargetArguments};
 use crate::cli::remote::error::ClientError;
-use crate::epoch;
 
 /// The time for which a request waits for a change, and so the lag that an idle mirror reports at most.
 const WAIT: Duration = Duration::from_secs(1);

@@ -20,6 +20,8 @@ use clap::Args;
 use nix::sys::signal::Signal;
 use quorate_client::strong::Lock;
 use quorate_core::limits;
+use quorate_server::config::DurationSetting;
+use quorate_server::process::signals;
 use tokio::sync::mpsc::{UnboundedReceiver, unbounded_channel};
 use tokio::time::timeout;
 
@@ -31,8 +33,6 @@ pub(crate) use self::supervisor::run_if_helper;
 use self::supervisor::{Message, Supervisor};
 use crate::cli::remote::arguments::ClientArguments;
 use crate::cli::remote::error::ClientError;
-use crate::server::config::DurationSetting;
-use crate::server::process::signals;
 
 /// Exit code: the lock was lost.
 const LOST: u8 = 123;

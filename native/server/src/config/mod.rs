@@ -1,0 +1,28 @@
+//! A node's configuration: flags, environment variables and a file, in that order of precedence.
+
+mod integrations;
+mod live;
+mod options;
+mod pages;
+mod remote;
+mod settings;
+mod sources;
+mod units;
+mod urls;
+mod variables;
+
+pub(crate) use integrations::{JwtSettings, RegistrySettings};
+pub use live::{Running, Sources};
+pub use options::{LogFormat, Options, PeerCompression, StorageCompression};
+pub use pages::PageRights;
+pub(crate) use remote::Remote;
+pub(crate) use settings::{REDIS_EVENTUAL_PORT_TAG, REDIS_PORT_TAG, is_self};
+pub use settings::{Settings, SettingsError, TlsFiles, connection_threads};
+pub use sources::{SourceError, from_environment, from_file};
+pub use sources::{environment_warnings, with_normalized_lists};
+pub use units::parse_strategy;
+pub use units::{DurationSetting, Endpoint, Origin, Size, Timeout, UnitError};
+pub use units::{list_items, parse_endpoint};
+pub(crate) use urls::RegistryKind;
+pub use urls::{DiscoveryService, HttpUrl};
+pub use variables::path_without_line_end;

@@ -1,0 +1,160 @@
+//! The HTTP APIs of Consul and etcd, in which nodes register their addresses.
+
+use std::time::Duration;
+
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use bytes::Bytes;
+use hyper::Method;
+use hyper::header::CONTENT_TYPE;
+use quorate_client::transport::plain_host;
+use quorate_core::id::{Address, NodeId};
+use serde_json::{Value, json};
+
+use crate::config::{Endpoint, RegistryKind, RegistrySettings, Settings};
+use crate::outbound::FailureLog;
+
+const TIMEOUT: Duration = Duration::from_secs(3);
+const RESPONSE_BYTES_MAX: usize = 4 * 1_024 * 1_024;
+/// The interval between registrations, which restore an entry that the registry has lost.
+const RENEW_INTERVAL: Duration = Duration::from_mins(1);
+const RETRY_INTERVAL: Duration = Duration::from_secs(2);
+/// The key of a Consul service's metadata that holds the node's name.
+const NODE_META: &str = "quorate_node_id";
+
+/// A registered node. One that an operator has added to Consul may have no name.
+pub(super) struct Entry {
+    pub(super) node: Option<NodeId>,
+    pub(super) address: Address,
+}
+
+/// A node's client of its registry.
+pub(crate) struct Registry {
+    settings: RegistrySettings,
+    node: NodeId,
+    address: Address,
+    failures: FailureLog,
+}
+
+impl Registry {
+    pub(crate) fn of(settings: &Settings) -> Option<Self> {
+        let (node, address) = (settings.node_id.clone(), settings.advertise.clone());
+        Some(Self { settings: settings.integrations.registry.clone()?, node, address, failures: FailureLog::default() })
+    }
+
+    /// Registers this node now and every minute. Never returns.
+    pub(crate) async fn keep_registered(&self) {
+        loop {
+            let result = self.register().await;
+            let registered = self.failures.note(format_args!("register in {}", self.settings.remote.url), result);
+            tokio::time::sleep(if registered.is_some() { RENEW_INTERVAL } else { RETRY_INTERVAL }).await;
+        }
+    }
+
+    async fn register(&self) -> Result<Value, String> {
+        let name = &self.settings.name;
+        if self.settings.kind == RegistryKind::Etcd {
+            let entry = json!({ "key": STANDARD.encode(self.id()), "value": STANDARD.encode(self.address.as_str()) });
+            return self.call(Method::POST, "/v3/kv/put", Some(entry)).await;
+        }
+        let (host, port) = self.address.as_str().rsplit_once(':').unwrap_or_default();
+        let (host, port, meta) = (plain_host(host), port.parse::<u16>().ok(), json!({ NODE_META: self.node }));
+        let service = json!({ "ID": self.id(), "Name": name, "Address": host, "Port": port, "Meta": meta });
+        self.call(Method::PUT, "/v1/agent/service/register", Some(service)).await
+    }
+
+    /// Removes this node's entry. A failure is only logged, because nodes tolerate stale entries.
+    pub(crate) async fn deregister(&self) {
+        let (method, target, body) = match self.settings.kind {
+            RegistryKind::Consul => (Method::PUT, format!("/v1/agent/service/deregister/{}", self.id()), None),
+            RegistryKind::Etcd => {
+                (Method::POST, "/v3/kv/deleterange".into(), Some(json!({ "key": STANDARD.encode(self.id()) })))
+            }
+        };
+        if let Err(error) = self.call(method, &target, body).await {
+            tracing::warn!("cannot deregister {} from {}: {error}", self.id(), self.settings.remote.url);
+        }
+    }
+
+    /// Returns the ID of this node's service in Consul, or its key in etcd.
+    fn id(&self) -> String {
+        let separator = if self.settings.kind == RegistryKind::Consul { ':' } else { '/' };
+        format!("{}{separator}{}", self.settings.name, self.node)
+    }
+
+    /// Returns the other nodes, or `None` after logging a failure. Malformed entries are skipped.
+    pub(super) async fn others(&self) -> Option<Vec<Entry>> {
+        let result = match self.settings.kind {
+            RegistryKind::Consul => self.list_consul().await,
+            RegistryKind::Etcd => self.list_etcd().await,
+        };
+        let mut entries = self.failures.note(format_args!("look up peers in {}", self.settings.remote.url), result)?;
+        entries.retain(|entry| entry.node.as_ref() != Some(&self.node) && entry.address != self.address);
+        Some(entries)
+    }
+
+    async fn list_consul(&self) -> Result<Vec<Entry>, String> {
+        let services = self.call(Method::GET, &format!("/v1/catalog/service/{}", self.settings.name), None).await?;
+        let entry = |service: &Value| {
+            // A service without an address of its own has that of its agent.
+            let host = ["ServiceAddress", "Address"]
+                .iter()
+                .find_map(|name| service[name].as_str().filter(|host| !host.is_empty()))?;
+            let host = if host.contains(':') { format!("[{host}]") } else { host.into() };
+            let Endpoint(address) = format!("{host}:{}", service["ServicePort"]).parse().ok()?;
+            Some(Entry { node: service["ServiceMeta"][NODE_META].as_str().and_then(|name| name.parse().ok()), address })
+        };
+        Ok(services.as_array().ok_or("the response is not a list of services")?.iter().filter_map(entry).collect())
+    }
+
+    async fn list_etcd(&self) -> Result<Vec<Entry>, String> {
+        // `0` follows `/` in ASCII.
+        let [prefix, end] = ['/', '0'].map(|last| format!("{}{last}", self.settings.name));
+        let range = json!({ "key": STANDARD.encode(&prefix), "range_end": STANDARD.encode(end) });
+        let response = self.call(Method::POST, "/v3/kv/range", Some(range)).await?;
+        let text = |field: &Value| String::from_utf8(STANDARD.decode(field.as_str()?).ok()?).ok();
+        let entry = |pair: &Value| {
+            let node = text(&pair["key"])?.strip_prefix(&prefix)?.parse().ok()?;
+            text(&pair["value"])?.trim().parse().ok().map(|Endpoint(address)| Entry { node: Some(node), address })
+        };
+        response.as_object().ok_or("the response is not a range of keys")?;
+        Ok(response["kvs"].as_array().into_iter().flatten().filter_map(entry).collect())
+    }
+
+    /// Sends a request with the current credentials.
+    async fn call(&self, method: Method, target: &str, body: Option<Value>) -> Result<Value, String> {
+        let credentials = match (self.settings.kind, self.settings.read_token()?) {
+            (_, None) => None,
+            (RegistryKind::Consul, Some(token)) => Some(("x-consul-token", token)),
+            (RegistryKind::Etcd, Some(token)) => Some(("authorization", self.etcd_token(token).await?)),
+        };
+        self.send(method, target, credentials, body).await
+    }
+
+    /// Exchanges `USER:PASSWORD` for a token. It is not kept, because it expires within minutes.
+    async fn etcd_token(&self, credentials: String) -> Result<String, String> {
+        let Some((name, password)) = credentials.split_once(':') else { return Ok(credentials) };
+        let user = json!({ "name": name, "password": password });
+        let response = self.send(Method::POST, "/v3/auth/authenticate", None, Some(user)).await?;
+        Ok(response["token"].as_str().ok_or("the response to the sign-in has no token")?.into())
+    }
+
+    async fn send(
+        &self,
+        method: Method,
+        target: &str,
+        header: Option<(&str, String)>,
+        body: Option<Value>,
+    ) -> Result<Value, String> {
+        let remote = &self.settings.remote;
+        let request = remote.request(method, target).header(CONTENT_TYPE, "application/json");
+        let request = header.into_iter().fold(request, |request, (name, value)| request.header(name, value));
+        let body = body.map_or_else(Bytes::new, |body| body.to_string().into());
+        let response = remote.send(request, body, TIMEOUT, RESPONSE_BYTES_MAX).await?;
+        if response.is_empty() {
+            Ok(Value::Null)
+        } else {
+            serde_json::from_slice(&response).map_err(|_| "the response is not JSON".into())
+        }
+    }
+}

@@ -1,0 +1,135 @@
+//! What a change of the replication or the regions weakens and what would stall it, in sentences for the plan.
+
+use futures_util::future::join_all;
+use quorate_api::StatusResponse;
+use quorate_core::config::Replication;
+use quorate_core::id::Region;
+use quorate_core::layout::Layout;
+use quorate_core::membership::Member;
+use quorate_core::node::Node;
+use quorate_core::storage::Storage as _;
+use quorate_storage::Store;
+
+use crate::http::App;
+use crate::http::common::error::ApiError;
+
+/// Describes what is weaker `after` a change than `before`. Each has the number of owners of its smallest region.
+pub(super) fn warnings(before: (Replication, usize), after: (Replication, usize)) -> Vec<String> {
+    let (wanted, owners) = after;
+    if wanted == before.0 {
+        return Vec::new();
+    }
+    let numbers = |(replication, owners): (Replication, usize)| {
+        let Replication { n, r, w } = replication.among(owners);
+        (n.get(), r.get(), w.get())
+    };
+    let ((old_n, old_r, old_w), (n, r, w)) = (numbers(before), numbers(after));
+    let stale = (!wanted.quorums_overlap()).then(|| {
+        let Replication { n, r, w } = wanted;
+        format!(
+            "R + W = {} is not above N = {n}: even a strict read may miss an acknowledged write.",
+            r.get() + w.get()
+        )
+    });
+    let fewer = |what: &str, old: u8, new: u8| (new < old).then(|| format!("{what} falls from {old} to {new}."));
+    let capped = (usize::from(wanted.n.get()) > owners).then(|| {
+        format!("N = {} exceeds the number of owners: until more join, N={n} R={r} W={w} is in effect.", wanted.n)
+    });
+    let sentences = [
+        stale,
+        fewer("Redundancy: the number of replicas of each key", old_n, n),
+        fewer("Durability: the number of lost disks that an acknowledged write survives", old_w - 1, w - 1),
+        fewer("Availability: the number of a key's owners that may be down for a strict read", old_n - old_r, n - r),
+        fewer("Availability: the number of a key's owners that may be down for a strict write", old_n - old_w, n - w),
+        capped,
+    ];
+    sentences.into_iter().flatten().collect()
+}
+
+fn region_size(layout: &Layout, region: &Region) -> usize {
+    layout.owners().filter(|owner| layout.region_of(owner).as_ref() == Some(region)).count()
+}
+
+/// Yields the number of owners in each region.
+pub(super) fn region_sizes(layout: &Layout) -> impl Iterator<Item = usize> {
+    layout.regions().into_iter().map(|region| region_size(layout, &region))
+}
+
+/// Describes the consequences of adding a region, or of having two.
+pub(super) fn of_regions(before: &Layout, after: &Layout, Replication { n, .. }: Replication) -> Vec<String> {
+    let is_new =
+        |region: &Region| after.owners().all(|it| after.region_of(it).as_ref() != Some(region) || !before.is_owner(it));
+    let added: Vec<Region> = after.regions().into_iter().filter(is_new).collect();
+    let small = added.iter().filter(|region| region_size(after, region) < n.get().into()).map(|region| {
+        format!(
+            "The region {region} has fewer than N = {n} live nodes, so its keys have fewer replicas until more join."
+        )
+    });
+    let first = (!before.has_several_regions() && after.has_several_regions()).then(|| {
+        "Consistency: a read may miss a write that another region has acknowledged, unless one of them has regions=all."
+            .to_owned()
+    });
+    let two = (after.regions().len() == 2 && before.regions().len() != 2).then(|| {
+        format!("With two regions, strong keys do not survive the loss of the home region, {}.", after.home_region())
+    });
+    small.chain(first).chain(two).collect()
+}
+
+/// Describes what consumers of the change feed lose, given its retention before and after.
+pub(super) fn of_feed([before, after]: [u64; 2], changes_replication: bool) -> Option<String> {
+    let effect = match after {
+        _ if before == 0 => return None,
+        0 => "it is disabled, so its consumers fail, and must start over if it is enabled again",
+        _ if changes_replication => "its cursors become invalid, so its consumers start over",
+        _ if after < before => "consumers that are further behind than the new retention start over",
+        _ => return None,
+    };
+    Some(format!("Change feed: {effect}."))
+}
+
+/// Describes each owner of the planned layout that reports a full disk.
+pub(super) async fn full_disks(app: &App, planned: Layout, token: Option<&str>) -> Result<Vec<String>, ApiError> {
+    let live_owners = move |node: &Node<Store>| -> Vec<Member> {
+        let members = planned.owners().filter_map(|owner| node.membership().member(owner));
+        members.map(|known| &*known.member).filter(|member| member.state.is_present()).cloned().collect()
+    };
+    let checks = app.runtime.node(live_owners).await?.into_iter().map(|Member { node, address, .. }| async move {
+        let is_full = if node == app.settings.node_id {
+            !app.runtime.store().has_room()
+        } else {
+            app.query_member::<StatusResponse>(&address, "/api/v1/status", token).await.ok()?.0.storage.full?
+        };
+        is_full.then(|| {
+            format!(
+                "The disk of {node} is full: the change stalls until it has free space or is removed. Meanwhile writes \
+                 need the larger write quorum, even after a revert, and fail if that needs {node}."
+            )
+        })
+    });
+    Ok(join_all(checks).await.into_iter().flatten().collect())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn each_weaker_guarantee_has_a_sentence() {
+        let cases: [(_, _, _, &[&str]); 7] = [
+            ((3, 2, 2), (5, 3, 3), 5, &[]),
+            ((3, 1, 1), (3, 1, 1), 5, &[]),
+            ((3, 2, 2), (3, 1, 3), 5, &["strict write falls from 1 to 0"]),
+            ((3, 2, 2), (3, 1, 2), 5, &["R + W = 3 is not above N = 3"]),
+            ((3, 2, 2), (3, 3, 1), 5, &["survives falls from 1 to 0", "strict read falls from 1 to 0"]),
+            ((5, 3, 3), (3, 2, 2), 5, &["from 5 to 3", "survives falls from 2 to 1", "strict read", "strict write"]),
+            ((3, 2, 2), (5, 3, 3), 3, &["strict read", "strict write", "N=3 R=3 W=3 is in effect"]),
+        ];
+        for (before, after, owners, expected) in cases {
+            let layout = |(n, r, w)| (Replication::new(n, r, w).expect("valid quorums"), owners);
+            let found = warnings(layout(before), layout(after));
+            let is_same =
+                found.len() == expected.len() && found.iter().zip(expected).all(|(is, part)| is.contains(part));
+            assert!(is_same, "{before:?} to {after:?}: {found:?}");
+        }
+    }
+}

@@ -1,0 +1,594 @@
+//! The routes that put, change, get and delete one eventual key. They only translate between HTTP and the core's requests.
+
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use axum::extract::{Request, State};
+use axum::response::{IntoResponse, Response};
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use bytes::Bytes;
+use hyper::HeaderMap;
+use hyper::header::{ACCEPT, CONTENT_TYPE, HeaderName};
+use hyper::http::request::Parts;
+use quorate_api::{CrdtType, KvSetRequest, StoredValue, WriteResponse};
+use quorate_core::causality::Version;
+use quorate_core::error::RequestError;
+use quorate_core::event::OperationKind;
+use quorate_core::id::{Key, RequestKey};
+use quorate_core::shard::{Operation, Quorum, Reply, Request as CoreRequest, Success};
+use quorate_core::value::{ContentType, Value};
+use quorate_redis::object;
+use serde_json::value::RawValue;
+use sha2::{Digest as _, Sha256};
+
+use super::crdt;
+use crate::http::App;
+use crate::http::common::error::ApiError;
+use crate::http::common::json_body::{Form, parse};
+use crate::http::common::query::{Query, key_in_path};
+use crate::http::common::response::{self, Document};
+use crate::http::middleware::access::check_key;
+use crate::http::middleware::headers::list_items;
+use crate::http::middleware::{audit, layout_version, unknown_fields};
+use crate::http::spec::error_codes::Failure;
+use crate::limits::{CHANGE_BODY_BYTES_MAX, IDEMPOTENCY_KEY_BYTES_MAX};
+use crate::memory::Account;
+use crate::observability::clocks::Clocks;
+use crate::observability::trace::{self, RequestName};
+use crate::operations;
+use crate::runtime::Regions;
+
+/// The path prefix of eventual keys.
+pub(crate) const PREFIX: &str = "/api/v1/data/";
+/// The content type of a value that was sent without one.
+const DEFAULT_CONTENT_TYPE: &str = "application/octet-stream";
+
+/// The fields that hold a value in a batch or a transaction, for error messages.
+pub(crate) const VALUE_FIELDS: &str = r#"either "value" (any JSON) or "value_base64" with its "content_type""#;
+
+const TTL_CONFLICT: &str = "the query and the body have different values for ttl_s: send only one";
+
+/// The default content type of `curl -d`. No form data looks like `{"value": ..}`, so such a body is parsed as JSON.
+const CURL_CONTENT_TYPE: &str = "application/x-www-form-urlencoded";
+
+/// The header that lists the fallback nodes that counted towards the quorum.
+const FALLBACK: HeaderName = HeaderName::from_static("x-quorate-fallback");
+
+/// The header with the idempotency key of a write.
+const IDEMPOTENCY_KEY: HeaderName = HeaderName::from_static("idempotency-key");
+const PREFER: HeaderName = HeaderName::from_static("prefer");
+
+/// A value to write, and its JSON if the response is to repeat that.
+pub(crate) struct PutValue<'a> {
+    pub(crate) value: Value,
+    pub(crate) json: Option<&'a RawValue>,
+}
+
+/// The options of a write that can be set in its body.
+#[derive(Debug, Default, PartialEq, Eq)]
+pub(crate) struct BodyOptions {
+    context: Option<String>,
+    ttl_s: Option<u64>,
+}
+
+impl BodyOptions {
+    /// Returns the TTL from the query or the body.
+    pub(crate) fn merge_ttl(&self, in_query: Option<u64>) -> Result<Option<u64>, ApiError> {
+        merge_option(in_query, self.ttl_s, TTL_CONFLICT)
+    }
+}
+
+/// Returns an option that a request can set in two places. If both have one, they must be equal.
+fn merge_option<T: PartialEq>(one: Option<T>, other: Option<T>, conflict: &str) -> Result<Option<T>, ApiError> {
+    match (one, other) {
+        (Some(one), Some(other)) if one != other => Err(ApiError::invalid(conflict)),
+        (one, other) => Ok(one.or(other)),
+    }
+}
+
+impl From<KvSetRequest<'_>> for BodyOptions {
+    fn from(KvSetRequest { context, ttl_s, .. }: KvSetRequest<'_>) -> Self {
+        Self { context, ttl_s }
+    }
+}
+
+/// Every write of one key is parsed as this body, which has the fields of all the others. So a delete with a TTL is
+/// rejected, instead of being executed at once.
+impl<'a> Form<'a> for KvSetRequest<'a> {
+    const FORMAT: &'static str = r#"{"value": ANY JSON}, with a "key" if the path has none"#;
+}
+
+pub(crate) async fn put(State(app): State<Arc<App>>, request: Request) -> Result<Response, ApiError> {
+    let (parts, body) = request.into_parts();
+    let key = key_in_path(&parts.uri, PREFIX)?;
+    let query = Query::of(&parts.uri)?;
+    let body = match parts.headers.get(CONTENT_TYPE).and_then(|name| CrdtType::of(name.to_str().ok()?)) {
+        Some(_) => crdt::read_body(&parts.headers, body).await?,
+        None => app.read_value_body(&parts, body).await?,
+    };
+    let (mut put_value, body_options) = parse_write_body(&parts, &body)?;
+    if list_items(&parts.headers, PREFER).any(|preference| preference.trim() == "return=minimal") {
+        put_value.json = None;
+    }
+    app.write(key, Some(put_value), body_options, &query, &parts).await
+}
+
+/// Parses the body of a write into its value and its options.
+pub(crate) fn parse_write_body<'a>(head: &Parts, body: &'a Bytes) -> Result<(PutValue<'a>, BodyOptions), ApiError> {
+    let content_type = head.headers.get(CONTENT_TYPE).map(|value| value.to_str()).transpose();
+    let content_type =
+        content_type.map_err(|_| ApiError::invalid("the Content-Type header contains invalid characters"))?;
+    let form = match content_type {
+        Some(name) if is_json(name) => Some(json_body(body)?),
+        Some(name) if essence(name).eq_ignore_ascii_case(CURL_CONTENT_TYPE) => json_body(body).ok(),
+        _ => None,
+    };
+    match form {
+        Some((put_value, body_options)) => {
+            // Parsing a large body again would double the cost.
+            if !has_only_value(body, &put_value) {
+                unknown_fields::check_body(&head.extensions, body)?;
+            }
+            Ok((put_value, body_options))
+        }
+        None => {
+            let value = raw_value(content_type.unwrap_or(DEFAULT_CONTENT_TYPE), body.clone())?;
+            Ok((PutValue { value, json: None }, BodyOptions::default()))
+        }
+    }
+}
+
+pub(crate) async fn post(State(app): State<Arc<App>>, request: Request) -> Result<Response, ApiError> {
+    let (head, body) = request.into_parts();
+    let key = key_in_path(&head.uri, PREFIX)?;
+    check_key(&head.extensions, &key)?;
+    let options = RequestOptions::of_write(&Query::of(&head.uri)?, app.replication_factor())?;
+    let body = app.read_whole_body(&head, body, CHANGE_BODY_BYTES_MAX).await?;
+    let mut change = crdt::parse_change(&body)?;
+    change.ttl_s = merge_option(options.ttl_s.map(Some), change.ttl_s, TTL_CONFLICT)?;
+    let request = crdt::change_request(key, change, idempotency_key(&head.headers)?)?;
+    app.respond_to_write(options.apply(request, request_id_of(&head)), options.regions, None, &head).await
+}
+
+pub(crate) async fn delete(State(app): State<Arc<App>>, request: Request) -> Result<Response, ApiError> {
+    let (parts, body) = request.into_parts();
+    let key = key_in_path(&parts.uri, PREFIX)?;
+    let query = Query::of(&parts.uri)?;
+    let body = app.read_body(&parts, body).await?;
+    let body_options = if body.is_empty() { BodyOptions::default() } else { parse::<KvSetRequest<'_>>(&body)?.into() };
+    app.write(key, None, body_options, &query, &parts).await
+}
+
+pub(crate) async fn get(State(app): State<Arc<App>>, request: Request) -> Result<Response, ApiError> {
+    let (parts, _) = request.into_parts();
+    let key = key_in_path(&parts.uri, PREFIX)?;
+    let query = Query::of(&parts.uri)?;
+    app.read(key, &query, &parts).await
+}
+
+/// The options of a request that can be set in its query.
+#[derive(Clone, Debug)]
+pub(crate) struct RequestOptions {
+    quorum: Option<Quorum>,
+    primaries: Option<u8>,
+    timeout: Option<Duration>,
+    sloppy: bool,
+    pub(crate) regions: Regions,
+    /// The TTL of a written value, in seconds.
+    pub(crate) ttl_s: Option<u64>,
+}
+
+impl RequestOptions {
+    pub(crate) fn of_read(query: &Query, replication_factor: u8) -> Result<Self, ApiError> {
+        let (quorum, primaries) = (query.quorum("r", replication_factor)?, query.primaries("pr", replication_factor)?);
+        let (timeout, sloppy) = (query.timeout()?, query.flag("sloppy")?.unwrap_or(true));
+        Ok(Self { quorum, primaries, timeout, sloppy, regions: query.regions()?, ttl_s: None })
+    }
+
+    pub(crate) fn of_write(query: &Query, replication_factor: u8) -> Result<Self, ApiError> {
+        let (quorum, primaries) = (query.quorum("w", replication_factor)?, query.primaries("pw", replication_factor)?);
+        let (timeout, sloppy) = (query.timeout()?, query.flag("sloppy")?.unwrap_or(true));
+        Ok(Self { quorum, primaries, timeout, sloppy, regions: query.regions()?, ttl_s: query.number("ttl_s")? })
+    }
+
+    /// Applies these options to a request, and sets the request id that all nodes log.
+    pub(crate) fn apply(&self, request: CoreRequest, name: Option<RequestName>) -> CoreRequest {
+        let Self { quorum, primaries, timeout, sloppy, ttl_s, .. } = *self;
+        let trace = name.map(|name| name.id);
+        CoreRequest { quorum, primaries, timeout, sloppy, trace, ttl_s: request.ttl_s.or(ttl_s), ..request }
+    }
+}
+
+/// Builds a put, or a delete if there is no value. `name` is its idempotency key.
+pub(crate) fn write_request(
+    key: Key,
+    value: Option<Value>,
+    context: Option<String>,
+    name: Option<RequestKey>,
+) -> Result<CoreRequest, ApiError> {
+    if let Some(value) = &value
+        && let Some(kind) = CrdtType::of(value.content_type.as_str())
+    {
+        if context.is_some() {
+            return Err(ApiError::invalid(format!(
+                "a put of a {} replaces the whole key, and takes no context: send it without one, or POST a change",
+                kind.name()
+            )));
+        }
+        return crdt::replacement(key, kind, value, name);
+    }
+    let mut request = CoreRequest::write(key, value.map(validate_value).transpose()?, context);
+    if let Operation::Write { request_key, .. } = &mut request.operation {
+        *request_key = name;
+    }
+    Ok(request)
+}
+
+impl App {
+    /// Executes a write, and records its result in the metrics and logs.
+    pub(crate) async fn execute(
+        &self,
+        request: CoreRequest,
+        regions: Regions,
+        head: &Parts,
+    ) -> Result<Success, ApiError> {
+        let is_change = request.change().is_some();
+        let (kind, key, begun) = (request.kind(), request.key.clone(), Instant::now());
+        audit::begin(&request);
+        let reply = self.runtime.charged_request(request, regions, Some(Account::current())).await;
+        self.record_outcome(head, kind, &key, &reply, begun.elapsed());
+        reply.map_err(|error| ApiError::of_write(error, is_change).in_regions(regions))
+    }
+
+    /// Executes and records a read. If there is no memory for its values, waits for memory and retries.
+    async fn charged_read(&self, key: &Key, options: &RequestOptions, head: &Parts) -> Result<Success, ApiError> {
+        let (account, begun) = (Account::current(), Instant::now());
+        loop {
+            let request = options.apply(CoreRequest::get(key.clone()), request_id_of(head));
+            let reply = self.runtime.charged_request(request, options.regions, Some(account.clone())).await;
+            if reply.is_ok() || !account.is_refused() {
+                self.record_outcome(head, OperationKind::Get, key, &reply, begun.elapsed());
+                return reply.map_err(|error| ApiError::from(error).in_regions(options.regions));
+            }
+            if let Err(exhausted) = account.prepare_retry(0).await {
+                self.record_outcome(head, OperationKind::Get, key, &Err(RequestError::Overloaded), begun.elapsed());
+                return Err(exhausted.into());
+            }
+        }
+    }
+
+    /// Records the result of a request in the metrics and logs.
+    pub(crate) fn record_outcome(&self, head: &Parts, kind: OperationKind, key: &Key, reply: &Reply, took: Duration) {
+        let error = reply.as_ref().err().map(RequestError::code);
+        self.metrics.requested(kind, error, took);
+        let not_found = reply.as_ref().is_ok_and(crdt::found_nothing).then_some(Failure::NotFound.code());
+        audit::end(kind, key, error.or(not_found));
+        trace::log_outcome(request_id_of(head), kind, key, reply, took);
+    }
+
+    /// Executes a write and builds its response.
+    pub(crate) async fn write(
+        &self,
+        key: Key,
+        put_value: Option<PutValue<'_>>,
+        body_options: BodyOptions,
+        query: &Query,
+        head: &Parts,
+    ) -> Result<Response, ApiError> {
+        check_key(&head.extensions, &key)?;
+        let mut options = RequestOptions::of_write(query, self.replication_factor())?;
+        options.ttl_s = body_options.merge_ttl(options.ttl_s)?;
+        let conflict = "the header and the body have different contexts: send only one";
+        let context = merge_option(context_header(&head.headers)?, body_options.context, conflict)?;
+        let value = put_value.as_ref().map(|put_value| put_value.value.clone());
+        let request = write_request(key, value, context, idempotency_key(&head.headers)?)?;
+        self.respond_to_write(options.apply(request, request_id_of(head)), options.regions, put_value.as_ref(), head)
+            .await
+    }
+
+    /// Executes a put, a change or a delete, and builds its response.
+    async fn respond_to_write(
+        &self,
+        request: CoreRequest,
+        regions: Regions,
+        put_value: Option<&PutValue<'_>>,
+        head: &Parts,
+    ) -> Result<Response, ApiError> {
+        crdt::reserve_memory([&request]).await?;
+        let (key, is_ttl_change) = (request.key.clone(), crdt::is_ttl_change(&request));
+        let success = self.execute(request, regions, head).await?;
+        let written = self.write_response(&key, put_value, is_ttl_change, &success);
+        let mut response = written.map_or_else(IntoResponse::into_response, Document::into_response);
+        add_routing_headers(&success, head, response.headers_mut());
+        Ok(response)
+    }
+
+    /// Logs a successful write and formats its result.
+    pub(crate) fn write_response<'a>(
+        &self,
+        key: &Key,
+        put_value: Option<&PutValue<'_>>,
+        is_ttl_change: bool,
+        success: &'a Success,
+    ) -> Result<Document<'a>, ApiError> {
+        if success.changed.is_some() {
+            return self.change_response(key, is_ttl_change, success);
+        }
+        let kind = if put_value.is_some() { OperationKind::Put } else { OperationKind::Delete };
+        let (event_count, clocks) = self.log_operation(kind, key, put_value.map(|put_value| &put_value.value), success);
+        let value_bytes = put_value.map_or(0, |put_value| put_value.value.bytes.len());
+        let value = put_value.and_then(|put_value| put_value.json);
+        let response = WriteResponse { value, ..response::written(key, success, &clocks, event_count) };
+        Ok(Document::new(&response, &success.context, value_bytes))
+    }
+
+    /// Logs a successful change and formats its result.
+    fn change_response<'a>(
+        &self,
+        key: &Key,
+        is_ttl_change: bool,
+        success: &'a Success,
+    ) -> Result<Document<'a>, ApiError> {
+        if is_ttl_change && crdt::found_nothing(success) {
+            return Err(ApiError::not_found(format!("key {key:?} not found, so its TTL was not changed")));
+        }
+        let newest = success.set.values().first().map(|(_, version)| *version);
+        let stored = newest.and_then(|version| version.value.value());
+        // A plain value is not returned, and a batch drops the bytes of CRDTs beyond its limit.
+        let crdt_type = stored.and_then(|value| CrdtType::of(value.content_type.as_str()));
+        let stored = stored.filter(|value| crdt_type.is_some() && !value.bytes.is_empty());
+        let (event_count, clocks) = self.log_operation(OperationKind::Put, key, stored, success);
+        let StoredValue { ttl_s, deadline_ms, .. } = newest.map(response::expiry).unwrap_or_default();
+        let response = WriteResponse {
+            crdt_type,
+            value: stored.and_then(response::merged_value).map(|(_, json)| json),
+            changed: success.changed.map(|changed| changed.count),
+            ttl_s,
+            deadline_ms,
+            ..response::written(key, success, &clocks, event_count)
+        };
+        Ok(Document::new(&response, &success.context, stored.map_or(0, |value| value.bytes.len())))
+    }
+
+    /// Executes a read and builds its response.
+    pub(crate) async fn read(&self, key: Key, query: &Query, head: &Parts) -> Result<Response, ApiError> {
+        check_key(&head.extensions, &key)?;
+        let options = RequestOptions::of_read(query, self.replication_factor())?;
+        let success = self.charged_read(&key, &options, head).await?;
+        let found = if wants_bytes(&head.headers) {
+            self.raw_read_response(&key, &success)
+        } else {
+            self.read_response(&key, &success).map(Document::into_response)
+        };
+        let mut response = found.unwrap_or_else(IntoResponse::into_response);
+        add_routing_headers(&success, head, response.headers_mut());
+        Ok(response)
+    }
+
+    /// Logs a read that reached its quorum, and formats its result.
+    pub(crate) fn read_response<'a>(&self, key: &Key, success: &'a Success) -> Result<Document<'a>, ApiError> {
+        let (newest, clocks) = self.record_read(key, success)?;
+        Ok(response::found(key, success, &clocks, newest))
+    }
+
+    /// Like [`Self::read_response`], for a client that requested the raw value.
+    fn raw_read_response(&self, key: &Key, success: &Success) -> Result<Response, ApiError> {
+        let (newest, clocks) = self.record_read(key, success)?;
+        let count = success.set.value_count();
+        match newest.value.value() {
+            Some(value) if count == 1 => Ok(response::raw(value, newest.value.expires_at(), &success.context)),
+            Some(_) => {
+                let error = ApiError::siblings(&response::siblings(success));
+                Err(error.with_context(success.context.clone()))
+            }
+            None => Ok(response::found(key, success, &clocks, newest).into_response()),
+        }
+    }
+
+    /// Counts and logs a read. Returns the newest value and the key's vector clock.
+    fn record_read<'a>(&self, key: &Key, success: &'a Success) -> Result<(&'a Version, Arc<Clocks>), ApiError> {
+        let values = success.set.values();
+        self.metrics.found(values.len());
+        let newest = values.first().map(|(_, version)| *version);
+        let newest_value = newest.and_then(|version| version.value.value());
+        let (_, clocks) = self.log_operation(OperationKind::Get, key, newest_value, success);
+        let absent = || ApiError::not_found(format!("key {key:?} not found"));
+        let newest = newest.ok_or_else(|| absent().with_context(success.context.clone()))?;
+        Ok((newest, clocks))
+    }
+
+    /// Logs an operation. Returns the number of logged operations and the key's vector clock.
+    fn log_operation(
+        &self,
+        kind: OperationKind,
+        key: &Key,
+        value: Option<&Value>,
+        success: &Success,
+    ) -> (usize, Arc<Clocks>) {
+        let clocks = Arc::new(Clocks::of(success.set.context(), &success.issuers));
+        let siblings = success.set.value_count();
+        let logged = operations::LoggedOperation { kind, key, value, clocks: clocks.clone(), siblings };
+        (self.operations.add(logged), clocks)
+    }
+}
+
+/// Adds the headers that report the layout version and the fallback nodes that served a request.
+fn add_routing_headers(success: &Success, head: &Parts, headers: &mut HeaderMap) {
+    layout_version::add_header(&head.headers, headers, success.layout_version);
+    let fallbacks: Vec<&str> = success.answers.stand_ins.iter().map(|pair| pair.fallback.as_str()).collect();
+    if !fallbacks.is_empty() {
+        headers.insert(FALLBACK, fallbacks.join(", ").parse().expect("node names are printable ASCII"));
+    }
+}
+
+/// Returns the id of a request in the logs.
+pub(crate) fn request_id_of(head: &Parts) -> Option<RequestName> {
+    head.extensions.get().copied()
+}
+
+pub(crate) fn json_body(bytes: &Bytes) -> Result<(PutValue<'_>, BodyOptions), ApiError> {
+    let body: KvSetRequest<'_> = parse(bytes)?;
+    Ok((json_value(bytes, body.value)?, body.into()))
+}
+
+/// Returns true if a JSON body has no field other than `value`.
+fn has_only_value(body: &[u8], put_value: &PutValue<'_>) -> bool {
+    let rest = body.strip_prefix(br#"{"value":"#).and_then(|rest| rest.strip_suffix(b"}"));
+    rest.is_some_and(|rest| rest.trim_ascii().len() == put_value.value.bytes.len())
+}
+
+/// Returns the value of a JSON body, as a slice of its bytes.
+pub(crate) fn json_value<'a>(body: &Bytes, json: Option<&'a RawValue>) -> Result<PutValue<'a>, ApiError> {
+    match json {
+        Some(value) => Ok(PutValue { value: Value::json(body.slice_ref(value.get().as_bytes())), json }),
+        None => Err(ApiError::invalid("the body has no \"value\": it must be {\"value\": ANY JSON}")),
+    }
+}
+
+/// Returns the value in the fields of a batch or a transaction; `None` if there is none. It is copied, because a slice
+/// would keep the whole body in memory.
+pub(crate) fn value_in_fields(
+    json: Option<&RawValue>,
+    base64: Option<&str>,
+    content_type: Option<&str>,
+) -> Result<Option<Value>, ApiError> {
+    match (json, base64, content_type) {
+        (None, None, None) => Ok(None),
+        (Some(json), None, None) => Ok(Some(Value::json(Bytes::copy_from_slice(json.get().as_bytes())))),
+        (None, Some(text), content_type) => {
+            let invalid = |error| ApiError::invalid(format!("\"value_base64\" is not valid Base64: {error}"));
+            let bytes = STANDARD.decode(text).map_err(invalid)?;
+            raw_value(content_type.unwrap_or(DEFAULT_CONTENT_TYPE), bytes.into()).map(Some)
+        }
+        _ => Err(ApiError::invalid(format!("a value must be {VALUE_FIELDS}"))),
+    }
+}
+
+pub(crate) fn raw_value(content_type: &str, bytes: Bytes) -> Result<Value, ApiError> {
+    let content_type = ContentType::new(content_type).map_err(|error| ApiError::invalid(error.to_string()))?;
+    Ok(Value { content_type, bytes })
+}
+
+/// Checks the value of a put. That of a condition is not checked, so that it can match a malformed one.
+pub(crate) fn validate_value(value: Value) -> Result<Value, ApiError> {
+    object::checked(value).map_err(ApiError::invalid)
+}
+
+fn is_json(content_type: &str) -> bool {
+    essence(content_type).eq_ignore_ascii_case("application/json")
+}
+
+/// Returns a media type without its parameters.
+fn essence(content_type: &str) -> &str {
+    content_type.split(';').next().unwrap_or_default().trim()
+}
+
+/// Returns true if the client accepts raw bytes but not JSON.
+pub(crate) fn wants_bytes(headers: &HeaderMap) -> bool {
+    let accepts =
+        |wanted: &str| list_items(headers, ACCEPT).any(|offered| essence(offered).eq_ignore_ascii_case(wanted));
+    accepts(DEFAULT_CONTENT_TYPE) && !accepts("application/json")
+}
+
+/// Returns the causal context in the header of a request, if it has one.
+pub(crate) fn context_header(headers: &HeaderMap) -> Result<Option<String>, ApiError> {
+    let invalid = |_| ApiError::invalid("the X-Quorate-Context header contains invalid characters");
+    let context = headers.get(response::CONTEXT).map(|value| value.to_str().map_err(invalid)).transpose()?;
+    Ok(context.map(|context| context.trim().to_owned()))
+}
+
+/// Returns the idempotency key from the request's header, hashed for the core.
+pub(crate) fn idempotency_key(headers: &HeaderMap) -> Result<Option<RequestKey>, ApiError> {
+    headers.get(IDEMPOTENCY_KEY).map(|value| hash_idempotency_key(value.as_bytes())).transpose()
+}
+
+/// Validates and hashes an idempotency key, which may be any text.
+pub(crate) fn hash_idempotency_key(name: &[u8]) -> Result<RequestKey, ApiError> {
+    if name.is_empty() || name.len() > IDEMPOTENCY_KEY_BYTES_MAX {
+        return Err(ApiError::invalid(format!(
+            "an idempotency key must be 1 to {IDEMPOTENCY_KEY_BYTES_MAX} bytes long"
+        )));
+    }
+    let hash = Sha256::digest(name);
+    let (first, _) = hash.split_first_chunk::<16>().expect("a SHA-256 has 32 bytes");
+    Ok(RequestKey(u128::from_be_bytes(*first)))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_json_body_needs_a_value_which_may_be_null_and_is_kept_verbatim() {
+        for (body, expected) in [
+            (r#"{"value":"John Doe"}"#, Some(r#""John Doe""#)),
+            (r#"{"value": {"a":[1, 2.50]}, "context":"t"}"#, Some(r#"{"a":[1, 2.50]}"#)),
+            (r#"{"value":null}"#, Some("null")),
+            (r#"{"value":12345678901234567890123}"#, Some("12345678901234567890123")),
+            (r#"{"val":1}"#, None),
+            (r#"{"value":}"#, None),
+            ("[1]", None),
+            ("", None),
+        ] {
+            let (body, expected) = (Bytes::from(body), expected.map(Value::json));
+            let value = json_body(&body).ok().map(|(put_value, _)| put_value.value);
+            assert_eq!(value, expected, "{body:?}");
+        }
+    }
+
+    #[test]
+    fn only_a_body_with_other_fields_is_parsed_twice() {
+        for (body, expected) in [
+            (r#"{"value":"John Doe"}"#, true),
+            (r#"{"value": {"a":"}"} }"#, true),
+            (r#"{"value":1,"ttl":5}"#, false),
+            (r#"{"ttl":5,"value":1}"#, false),
+            (r#"{"value":1,"value":12}"#, false),
+        ] {
+            let body = Bytes::from(body);
+            let found = json_body(&body).is_ok_and(|(put_value, _)| has_only_value(&body, &put_value));
+            assert_eq!(found, expected, "{body:?}");
+        }
+    }
+
+    #[test]
+    fn deeply_nested_json_does_not_overflow_the_stack() {
+        let deep = format!("{}{}", "[".repeat(100_000), "]".repeat(100_000));
+        let body = format!(r#"{{"value":{deep}}}"#).into();
+        let (put_value, _) = json_body(&body).expect("JSON");
+        assert_eq!(response::json_of(&put_value.value).expect("JSON").get(), deep);
+    }
+
+    #[test]
+    fn raw_bytes_are_returned_only_if_the_client_accepts_them_and_not_json() {
+        for (accept, expected) in [
+            ("application/octet-stream", true),
+            ("text/html, Application/Octet-Stream;q=0.5", true),
+            ("application/json, application/octet-stream", false),
+            ("*/*", false),
+            ("", false),
+        ] {
+            let headers = [(ACCEPT, accept.parse().expect("good"))].into_iter().collect();
+            assert_eq!(wants_bytes(&headers), expected, "{accept:?}");
+        }
+    }
+
+    #[test]
+    fn the_error_for_an_invalid_body_shows_the_expected_format() {
+        let error = format!("{:?}", json_body(&"milk".into()).map(drop).expect_err("no JSON"));
+        assert!(error.contains("ANY JSON") && error.contains("line 1 column 1"), "{error}");
+    }
+
+    #[test]
+    fn content_types_are_json_whatever_their_parameters() {
+        for (name, expected) in [
+            ("application/json", true),
+            ("Application/JSON; charset=utf-8", true),
+            ("application/jsonl", false),
+            ("text/json", false),
+        ] {
+            assert_eq!(is_json(name), expected, "{name}");
+        }
+    }
+}

@@ -1,0 +1,327 @@
+//! Checks a request's parameter and field names against those of its route. Strict routes reject unknown names. Routes
+//! that predate this rule ignore them, and list them in a response header.
+
+use std::borrow::Cow;
+use std::fmt;
+use std::sync::{Arc, OnceLock};
+
+use axum::extract::Request;
+use hyper::header::HeaderValue;
+use hyper::http::Extensions;
+use hyper::{HeaderMap, Method, Uri};
+use percent_encoding::percent_decode_str;
+use quorate_api::encoded;
+use serde::de::{DeserializeSeed, Deserializer, Error, IgnoredAny, MapAccess, SeqAccess, Visitor};
+
+use super::{audit, headers};
+use crate::http::common::error::ApiError;
+use crate::http::spec::route::{Parameter, Route};
+use crate::http::spec::schema::Field;
+use crate::limits::PARAMETERS_MAX;
+use crate::text;
+
+/// The response header that lists the ignored names.
+pub(crate) const HEADER: &str = "x-quorate-ignored";
+/// The most names in that header, and the most characters of each.
+const SHOWN_MAX: usize = 16;
+const SHOWN_CHARS_MAX: usize = 64;
+
+/// The name of the TTL parameter and field.
+const EXPIRY: &str = "ttl_s";
+/// The names that other stores use for a TTL. Ignoring one would store a value that never expires.
+const FOREIGN_EXPIRY: [&str; 6] = ["ttl", "ttl_ms", "ex", "px", "expire", "expires"];
+
+/// Rejects an unknown name that was meant to set a TTL.
+fn check_expiry(name: &str) -> Result<(), ApiError> {
+    if FOREIGN_EXPIRY.iter().any(|foreign| name.eq_ignore_ascii_case(foreign)) {
+        return Err(ApiError::invalid(format!(
+            "{name} is not supported, and nothing was changed: use {EXPIRY}, the TTL in seconds"
+        )));
+    }
+    Ok(())
+}
+
+/// The unknown names in a request that were ignored.
+#[derive(Debug, Default)]
+pub(crate) struct Ignored {
+    /// The names in the query and of headers.
+    parameters: Vec<String>,
+    /// Filled once the body was read.
+    fields: Option<Arc<OnceLock<Vec<String>>>>,
+}
+
+/// A request extension with which the handler checks the body once it has read it.
+#[derive(Clone)]
+struct BodyCheck {
+    route: &'static Route,
+    known: Arc<[Field]>,
+    ignored: Arc<OnceLock<Vec<String>>>,
+}
+
+/// Checks the parameters of a request, and prepares the check of its body. Skips the web UI and other public routes,
+/// which have their own parameters.
+pub(crate) fn check(route: &'static Route, known: &Arc<[Field]>, request: &mut Request) -> Result<Ignored, ApiError> {
+    if route.access.role().is_none() {
+        return Ok(Ignored::default());
+    }
+    let mut ignored = Ignored { parameters: check_query(route, request.uri())?, fields: None };
+    ignored.parameters.extend(headers::check(route, request.method(), request.headers())?);
+    if route.about.body.is_some() && *request.method() != Method::GET {
+        let fields = Arc::<OnceLock<_>>::default();
+        request.extensions_mut().insert(BodyCheck { route, known: known.clone(), ignored: fields.clone() });
+        ignored.fields = Some(fields);
+    }
+    Ok(ignored)
+}
+
+fn check_query(route: &Route, uri: &Uri) -> Result<Vec<String>, ApiError> {
+    let Some(query) = uri.query() else { return Ok(Vec::new()) };
+    let known = || route.about.parameters.iter().filter(|parameter| !parameter.is_header());
+    let names = query.split('&').filter(|pair| !pair.is_empty()).map(|pair| pair.split('=').next().unwrap_or_default());
+    if names.clone().count() > PARAMETERS_MAX {
+        return Err(ApiError::invalid(format!("the query exceeds the limit of {PARAMETERS_MAX} parameters")));
+    }
+    let names = names.map(|name| percent_decode_str(name).decode_utf8_lossy());
+    let unknown: Vec<_> = names.filter(|name| known().all(|Parameter(known, ..)| name != known)).collect();
+    unknown.iter().try_for_each(|name| check_expiry(name))?;
+    match unknown.first() {
+        Some(name) if route.is_strict() => {
+            Err(unknown_name("parameter", name, &mut known().map(|Parameter(known, ..)| *known)))
+        }
+        _ => Ok(unknown.into_iter().map(Cow::into_owned).collect()),
+    }
+}
+
+/// Checks the fields of a JSON body. A body that is not a JSON object is left to the handler.
+pub(crate) fn check_body(request: &Extensions, body: &[u8]) -> Result<(), ApiError> {
+    let Some(BodyCheck { route, known, ignored }) = request.get::<BodyCheck>() else { return Ok(()) };
+    audit::note_body(body, known);
+    let mut unknown = Vec::new();
+    let object = Object { fields: known, unknown: &mut unknown };
+    // The handler reports malformed JSON.
+    let _ = object.deserialize(&mut serde_json::Deserializer::from_slice(text::without_mark(body)));
+    if route.writes_keys {
+        unknown.iter().try_for_each(|unknown| check_expiry(&unknown.name))?;
+    }
+    match unknown.first() {
+        Some(Unknown { name, fields }) if route.is_strict() => {
+            Err(unknown_name("field", name, &mut fields.iter().map(|field| field.name.as_str())))
+        }
+        _ => {
+            // A body is read once.
+            let _ = ignored.set(unknown.into_iter().map(|unknown| unknown.name).collect());
+            Ok(())
+        }
+    }
+}
+
+fn unknown_name(what: &str, name: &str, known: &mut dyn Iterator<Item = &str>) -> ApiError {
+    let known: Vec<&str> = known.collect();
+    let known =
+        if known.is_empty() { "this route takes none".into() } else { format!("expected one of {}", known.join(", ")) };
+    ApiError::invalid(format!("unknown {what} {name:?}: {known}; nothing was changed"))
+}
+
+impl Ignored {
+    /// Lists the ignored names in a response header.
+    pub(crate) fn add_header(self, response: &mut HeaderMap) {
+        let fields = self.fields.iter().filter_map(|fields| fields.get()).flatten();
+        let mut names: Vec<&String> = self.parameters.iter().chain(fields).collect();
+        if names.is_empty() {
+            return;
+        }
+        names.sort_unstable();
+        names.dedup();
+        let short = |name: &&String| name.chars().take(SHOWN_CHARS_MAX).collect::<String>();
+        let shown = names.iter().take(SHOWN_MAX).map(|name| encoded(&short(name)).to_string());
+        let text = shown.collect::<Vec<_>>().join(", ");
+        response.insert(HEADER, HeaderValue::try_from(text).expect("it is percent-encoded"));
+    }
+}
+
+/// An unknown field, and the fields that are valid at its position.
+struct Unknown<'f> {
+    name: String,
+    fields: &'f [Field],
+}
+
+/// A visitor that collects the unknown fields of an object.
+struct Object<'a, 'f> {
+    fields: &'f [Field],
+    unknown: &'a mut Vec<Unknown<'f>>,
+}
+
+/// A visitor for a list of such objects.
+struct Objects<'a, 'f>(Object<'a, 'f>);
+
+/// A visitor that looks up a field name among the known fields.
+struct Name<'f>(&'f [Field]);
+
+impl<'de> DeserializeSeed<'de> for Object<'_, '_> {
+    type Value = ();
+
+    fn deserialize<D: Deserializer<'de>>(self, deserializer: D) -> Result<(), D::Error> {
+        deserializer.deserialize_map(self)
+    }
+}
+
+impl<'de> Visitor<'de> for Object<'_, '_> {
+    type Value = ();
+
+    fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("an object")
+    }
+
+    fn visit_map<A: MapAccess<'de>>(self, mut map: A) -> Result<(), A::Error> {
+        while let Some(name) = map.next_key_seed(Name(self.fields))? {
+            match name {
+                Ok(Field { items: fields, .. }) if !fields.is_empty() => {
+                    map.next_value_seed(Objects(Object { fields, unknown: self.unknown }))?;
+                }
+                Ok(_) => drop(map.next_value::<IgnoredAny>()?),
+                Err(name) => {
+                    // A body can have millions. Enough are kept for the header, and the first that gets the request rejected.
+                    let is_wanted = self.unknown.len() < SHOWN_MAX || check_expiry(&name).is_err();
+                    if is_wanted
+                        && self.unknown.len() <= SHOWN_MAX
+                        && self.unknown.iter().all(|known| known.name != name)
+                    {
+                        self.unknown.push(Unknown { name, fields: self.fields });
+                    }
+                    map.next_value::<IgnoredAny>()?;
+                }
+            }
+        }
+        Ok(())
+    }
+}
+
+impl<'de> DeserializeSeed<'de> for Objects<'_, '_> {
+    type Value = ();
+
+    fn deserialize<D: Deserializer<'de>>(self, deserializer: D) -> Result<(), D::Error> {
+        deserializer.deserialize_seq(self)
+    }
+}
+
+impl<'de> Visitor<'de> for Objects<'_, '_> {
+    type Value = ();
+
+    fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("a list of objects")
+    }
+
+    fn visit_seq<A: SeqAccess<'de>>(self, mut list: A) -> Result<(), A::Error> {
+        let Object { fields, unknown } = self.0;
+        while list.next_element_seed(Object { fields, unknown })?.is_some() {}
+        Ok(())
+    }
+}
+
+impl<'de, 'f> DeserializeSeed<'de> for Name<'f> {
+    type Value = Result<&'f Field, String>;
+
+    fn deserialize<D: Deserializer<'de>>(self, deserializer: D) -> Result<Self::Value, D::Error> {
+        deserializer.deserialize_str(self)
+    }
+}
+
+impl<'f> Visitor<'_> for Name<'f> {
+    type Value = Result<&'f Field, String>;
+
+    fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("a name")
+    }
+
+    fn visit_str<E: Error>(self, name: &str) -> Result<Self::Value, E> {
+        Ok(self.0.iter().find(|field| field.name == name).ok_or_else(|| name.to_owned()))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use axum::body::Body;
+
+    use super::*;
+    use crate::http::routes::ROUTES;
+
+    /// Returns the response header that lists the ignored names, or the error.
+    fn checked(method: &str, path: &str, query: &str, body: &str) -> Result<String, String> {
+        let route = ROUTES.iter().find(|route| route.method == method && route.path == path).expect("a route");
+        let request = Request::builder().method(&*method.to_uppercase()).uri(format!("/{query}"));
+        let mut request = request.body(Body::empty()).expect("a request");
+        let message = |error: ApiError| error.to_string();
+        let ignored =
+            check(route, &crate::http::spec::schema::fields(route.about.body), &mut request).map_err(message)?;
+        check_body(request.extensions(), body.as_bytes()).map_err(message)?;
+        let mut response_headers = HeaderMap::new();
+        ignored.add_header(&mut response_headers);
+        Ok(response_headers.get(HEADER).map_or_else(String::new, |value| value.to_str().expect("text").to_owned()))
+    }
+
+    const DATA: &str = "/api/v1/data/{*key}";
+    const BATCH: &str = "/api/v1/batch";
+
+    #[test]
+    fn lenient_routes_ignore_and_report_unknown_names() {
+        for (method, path, query, body, expected) in [
+            ("get", DATA, "", "", ""),
+            ("get", DATA, "?r=1&timeout_ms=5&", "", ""),
+            ("get", DATA, "?r=1&w=2&colour", "", "colour, w"),
+            ("get", DATA, "?a%2Cb=1&%C3%A4&%zz", "", "%25zz, a%2Cb, %C3%A4"),
+            ("put", DATA, "?w=1", r#"{"value": {"ttl": 5}, "context": "x"}"#, ""),
+            ("put", DATA, "", r#"{"value": 1, "timestamp": 2, "replicas": []}"#, "replicas, timestamp"),
+            ("post", "/kv/set", "", r#"{"key": "k", "value": 1}"#, ""),
+            ("post", "/gossip/event", "", r#"{"name": "deploy", "ttl": 5}"#, "ttl"),
+            ("put", DATA, "", "no JSON", ""),
+        ] {
+            assert_eq!(checked(method, path, query, body).as_deref(), Ok(expected), "{method} {path}{query} {body}");
+        }
+        let many: String = (0..100).map(|number| format!("n{number}&")).collect();
+        assert_eq!(checked("get", DATA, &format!("?{many}"), "").expect("taken").split(", ").count(), SHOWN_MAX);
+    }
+
+    #[test]
+    fn strict_routes_reject_unknown_names_and_list_the_valid_ones() {
+        for (query, body, parts) in [
+            (
+                "?r=1&colour=red",
+                "",
+                ["unknown parameter \"colour\"", "r, pr, w, pw, sloppy, regions, timeout_ms, ttl_unit;"],
+            ),
+            ("", r#"{"operation": []}"#, ["unknown field \"operation\"", "expected one of operations;"]),
+            (
+                "",
+                r#"{"operations": [{"get": "a"}, {"put": "b", "valeu": 1}]}"#,
+                ["\"valeu\"", "delete, get, idempotency_key, post, put"],
+            ),
+        ] {
+            let refusal = checked("post", BATCH, query, body).expect_err("refused");
+            assert!(parts.iter().all(|part| refusal.contains(part)), "{refusal}");
+        }
+        assert_eq!(
+            checked("post", BATCH, "?r=1", r#"{"operations": [{"put": "a", "value": {"ttl": 1}}]}"#),
+            Ok("".into())
+        );
+    }
+
+    #[test]
+    fn ttl_names_of_other_stores_are_rejected() {
+        for name in ["ttl", "TTL", "ttl_ms", "ex", "px", "expire", "expires"] {
+            let (query, body) = (format!("?{name}=5"), format!(r#"{{"value": 1, "{name}": 5}}"#));
+            let operations = format!(r#"{{"operations": [{{"put": "a", "value": 1, "{name}": 5}}]}}"#);
+            for (method, path, query, body) in [
+                ("put", DATA, &*query, ""),
+                ("get", DATA, &query, ""),
+                ("get", "/api/v1/status", &query, ""),
+                ("put", DATA, "", &body),
+                ("post", "/kv/set", "", &body),
+                ("post", BATCH, &query, ""),
+                ("post", BATCH, "", &operations),
+            ] {
+                let refusal = checked(method, path, query, body).expect_err("refused");
+                assert!(refusal.contains("use ttl_s"), "{method} {path}{query} {body}: {refusal}");
+            }
+        }
+    }
+}

@@ -1,0 +1,268 @@
+//! Opens a connection to a peer: TCP, TLS, the HTTP upgrade and the handshake.
+
+use std::io;
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::time::Duration;
+
+use axum::body::Body;
+use bytes::Bytes;
+use futures_util::StreamExt as _;
+use futures_util::stream::FuturesUnordered;
+use hyper::header::HOST;
+use hyper::upgrade::Upgraded;
+use hyper::{Request, Response, StatusCode};
+use hyper_util::rt::TokioIo;
+use quorate_core::cluster_version::ClusterVersion;
+use quorate_core::id::{Address, ClusterId, NodeId};
+use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt as _};
+use tokio::net::{TcpStream, lookup_host};
+use tokio::time::{Instant, sleep, timeout};
+
+use super::frame::{self, FrameError};
+use super::handshake::{self, HELLO_BYTES_MAX, HandshakeError, Hello, Lane, Offer, Verdict};
+use super::secret::{Key, Proof, Side};
+use super::socket::{Reset, Socket};
+use super::{Receive, Shared, credentials};
+use crate::security::tls;
+
+/// The timeout for establishing a TCP connection.
+pub(super) const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
+/// The interval between concurrent TCP connection attempts. The kernel retransmits a SYN only after a second or more.
+const ATTEMPT_INTERVAL: Duration = Duration::from_millis(300);
+/// The first timeout of a handshake. It doubles each time it expires: a paused or overloaded peer needs time, not more
+/// connections.
+const HANDSHAKE_TIMEOUT_MIN: Duration = Duration::from_secs(2);
+/// The longest timeout of a handshake.
+const HANDSHAKE_TIMEOUT_MAX: Duration = Duration::from_secs(8);
+
+/// An error while connecting to a peer.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum ConnectError {
+    #[error("cannot connect: {0}")]
+    Io(#[from] io::Error),
+    #[error("TLS handshake failed, the peer may not belong to this cluster: {0}")]
+    Tls(io::Error),
+    #[error("no TCP connection within {} s", CONNECT_TIMEOUT.as_secs())]
+    Unreachable,
+    #[error("the peer accepts connections, but does not complete the handshake")]
+    Unresponsive,
+    #[error("the peer is not a quorate node: {0}")]
+    NotHttp(#[from] hyper::Error),
+    #[error("the peer is not a quorate node: status {0} instead of an upgrade")]
+    NotUpgraded(StatusCode),
+    #[error("{0}")]
+    Handshake(#[from] HandshakeError),
+    #[error("{0}")]
+    Frame(#[from] FrameError),
+    #[error("{node} rejected this node: {reason}")]
+    Refused { node: NodeId, reason: String },
+    #[error("{node} is incompatible: {reason}")]
+    TooOld { node: NodeId, reason: String },
+}
+
+/// An open connection, and the peer at its other end.
+pub(super) struct Open {
+    pub(super) peer: NodeId,
+    pub(super) offer: Offer,
+    /// The cluster ID that this node has presented.
+    pub(super) presented: Option<ClusterId>,
+    /// An upper bound of the round trip.
+    pub(super) round_trip: Duration,
+    pub(super) stream: TokioIo<Upgraded>,
+    pub(super) reset: Reset,
+}
+
+/// Opens the connections of one link.
+pub(super) struct Dialer<R> {
+    shared: Arc<Shared<R>>,
+    pub(super) address: Address,
+    pub(super) lane: Lane,
+    handshake_timeout: Duration,
+}
+
+impl<R: Receive> Dialer<R> {
+    pub(super) const fn new(shared: Arc<Shared<R>>, address: Address, lane: Lane) -> Self {
+        Self { shared, address, lane, handshake_timeout: HANDSHAKE_TIMEOUT_MIN }
+    }
+
+    pub(super) async fn connect(&mut self) -> Result<Open, ConnectError> {
+        let result = self.connect_by_any_secret().await;
+        self.handshake_timeout = match result {
+            Err(ConnectError::Unresponsive) => (self.handshake_timeout * 2).min(HANDSHAKE_TIMEOUT_MAX),
+            _ => HANDSHAKE_TIMEOUT_MIN,
+        };
+        result
+    }
+
+    async fn connect_by_any_secret(&self) -> Result<Open, ConnectError> {
+        let refused = match self.connect_by(0).await {
+            Err(error @ ConnectError::Refused { .. }) => error,
+            result => return result,
+        };
+        // During a secret rotation, the peer may still have only the previous secret.
+        let secret = self.shared.identity.secret.as_ref();
+        if secret.is_none_or(|secret| secret.known_at(ClusterVersion::NEWEST).len() == 1) {
+            return Err(refused);
+        }
+        self.connect_by(1).await.map_err(|_| refused)
+    }
+
+    /// Connects with the currently valid secret at index `secret`.
+    async fn connect_by(&self, secret: usize) -> Result<Open, ConnectError> {
+        let connecting = async {
+            let addresses: Vec<SocketAddr> = lookup_host(self.address.as_str()).await?.collect();
+            first_of_attempts(|| TcpStream::connect(&addresses[..])).await
+        };
+        let stream = timeout(CONNECT_TIMEOUT, connecting).await.map_err(|_| ConnectError::Unreachable)??;
+        let handshake = self.handshake(Socket::new(stream)?, secret);
+        timeout(self.handshake_timeout, handshake).await.unwrap_or(Err(ConnectError::Unresponsive))
+    }
+
+    async fn handshake(&self, socket: Socket, secret: usize) -> Result<Open, ConnectError> {
+        let (reset, presented, began) = (socket.reset(), *self.shared.cluster.borrow(), Instant::now());
+        let response = self.request_upgrade(socket, presented).await?;
+        let upgraded = Instant::now();
+        let offer = Offer::of(response.headers(), self.shared.credentials.are_required());
+        let Offer { max_cluster_version, authenticates, .. } = offer;
+        let mut stream = TokioIo::new(hyper::upgrade::on(response).await?);
+        let hello = handshake::encode(&Hello {
+            cluster: self.shared.identity.cluster.clone(),
+            node: self.shared.identity.node.clone(),
+            instance: self.shared.identity.instance,
+            address: self.shared.identity.address.clone(),
+            lane: self.lane.announced(),
+            nonce: handshake::nonce()?,
+            has_secret: self.shared.identity.secret.is_some(),
+        });
+        let secrets =
+            self.shared.identity.secret.as_ref().map(|secret| secret.known_at(max_cluster_version)).unwrap_or_default();
+        let (peer, is_authenticated) = if authenticates && secrets.is_empty() {
+            self.authenticate(&mut stream, &hello).await?
+        } else {
+            (self.agree(&mut stream, &hello, secrets.get(secret)).await?, false)
+        };
+        if let Some(reason) = self.shared.too_old(max_cluster_version) {
+            return Err(ConnectError::TooOld { node: peer, reason });
+        }
+        if !is_authenticated && !self.shared.dials_unauthenticated(&peer, max_cluster_version) {
+            let reason = credentials::rejection(&self.shared.identity.node, &peer);
+            return Err(ConnectError::Refused { node: peer, reason });
+        }
+        let round_trip = upgraded.elapsed().min(upgraded - began);
+        self.shared.report_version(&peer, &self.address, offer).await;
+        Ok(Open { peer, offer, presented, round_trip, stream, reset })
+    }
+
+    async fn request_upgrade(
+        &self,
+        socket: Socket,
+        cluster: Option<ClusterId>,
+    ) -> Result<Response<hyper::body::Incoming>, ConnectError> {
+        let stream = tls::over(self.shared.identity.tls.as_ref(), socket, self.address.as_str()).await;
+        let stream = stream.map_err(ConnectError::Tls)?;
+        let (mut sender, connection) = hyper::client::conn::http1::handshake(TokioIo::new(stream)).await?;
+        tokio::spawn(connection.with_upgrades());
+        let request = Request::get(handshake::PATH).header(HOST, self.address.as_str()).body(Body::empty());
+        let mut request = request.expect("an address of visible ASCII makes a header");
+        request.headers_mut().extend(self.shared.offer(cluster));
+        let response = sender.send_request(request).await?;
+        if response.status() != StatusCode::SWITCHING_PROTOCOLS {
+            return Err(ConnectError::NotUpgraded(response.status()));
+        }
+        Ok(response)
+    }
+
+    /// Sends the hello and a proof of each credential. Returns the peer, and true if it has proven one of them in turn.
+    async fn authenticate(
+        &self,
+        stream: &mut (impl AsyncRead + AsyncWrite + Unpin),
+        hello: &[u8],
+    ) -> Result<(NodeId, bool), ConnectError> {
+        let (challenge, keys) = (exchange(stream, hello).await?, self.shared.credentials.keys());
+        let mut verdict = handshake::decode(&challenge)?;
+        if matches!(verdict, Verdict::Challenge { .. }) {
+            let proofs: Vec<Proof> = keys.iter().map(|key| key.proof(Side::Opener, hello, &challenge)).collect();
+            verdict = handshake::decode(&exchange(stream, &handshake::encode(&proofs)).await?)?;
+        }
+        let is_valid = |proof: Proof| keys.iter().any(|key| key.is_proof(&proof, Side::Accepter, hello, &challenge));
+        match verdict {
+            Verdict::Welcome { node, proof } => Ok((node, proof.is_some_and(is_valid))),
+            Verdict::Refused { node, reason } => Err(ConnectError::Refused { node, reason }),
+            Verdict::Challenge { .. } => Err(HandshakeError::Malformed.into()),
+        }
+    }
+
+    /// Sends the hello and, if there is a cluster secret, runs the mutual challenge-response. Returns the peer's name.
+    async fn agree(
+        &self,
+        stream: &mut (impl AsyncRead + AsyncWrite + Unpin),
+        hello: &[u8],
+        secret: Option<&Key>,
+    ) -> Result<NodeId, ConnectError> {
+        let mut response = exchange(stream, hello).await?;
+        let mut verdict = handshake::decode(&response)?;
+        let mut challenged = None;
+        if let (Verdict::Challenge { .. }, Some(secret)) = (&verdict, secret) {
+            let challenge = response;
+            response = exchange(stream, &handshake::encode(&secret.proof(Side::Opener, hello, &challenge))).await?;
+            verdict = handshake::decode(&response)?;
+            challenged = Some(challenge);
+        }
+        let is_proven = |proof: Option<Proof>| match (secret, &challenged, proof) {
+            (None, None, None) => true,
+            (Some(secret), Some(challenge), Some(proof)) => secret.is_proof(&proof, Side::Accepter, hello, challenge),
+            _ => false,
+        };
+        match verdict {
+            Verdict::Welcome { node, proof } if is_proven(proof) => Ok(node),
+            Verdict::Welcome { node, .. } | Verdict::Challenge { node, .. } => {
+                let reason = "it did not authenticate with the cluster secret: start both with the same \
+                              --peer-secret-file";
+                Err(ConnectError::Refused { node, reason: reason.into() })
+            }
+            Verdict::Refused { node, reason } => Err(ConnectError::Refused { node, reason }),
+        }
+    }
+}
+
+/// Starts an attempt every [`ATTEMPT_INTERVAL`], and returns the outcome of the first to finish. Earlier attempts keep
+/// running, so a long round trip still succeeds.
+async fn first_of_attempts<F: Future>(attempt: impl Fn() -> F) -> F::Output {
+    let mut attempts = FuturesUnordered::new();
+    loop {
+        attempts.push(attempt());
+        tokio::select! {
+            biased;
+            Some(outcome) = attempts.next() => return outcome,
+            () = sleep(ATTEMPT_INTERVAL) => {}
+        }
+    }
+}
+
+/// Sends one frame of the handshake, and reads the response.
+async fn exchange(stream: &mut (impl AsyncRead + AsyncWrite + Unpin), request: &[u8]) -> Result<Bytes, ConnectError> {
+    frame::write(stream, request).await?;
+    stream.flush().await?;
+    Ok(frame::read(stream, HELLO_BYTES_MAX).await?.ok_or(HandshakeError::Malformed)?)
+}
+
+#[cfg(test)]
+mod tests {
+    use std::future::pending;
+
+    use super::*;
+
+    /// Uses a virtual clock. An attempt that starts during the partition never completes.
+    #[tokio::test(start_paused = true)]
+    async fn a_connection_is_established_soon_after_a_partition_heals() {
+        for (partition_ms, round_trip_ms) in [(0, 1), (0, 1_500), (1, 1), (1_050, 1), (1_050, 300)] {
+            let healed = Instant::now() + Duration::from_millis(partition_ms);
+            let round_trip = Duration::from_millis(round_trip_ms);
+            let attempt =
+                || async move { if Instant::now() < healed { pending().await } else { sleep(round_trip).await } };
+            first_of_attempts(attempt).await;
+            assert!(healed.elapsed() <= ATTEMPT_INTERVAL + round_trip, "{partition_ms} ms, {round_trip:?}");
+        }
+    }
+}

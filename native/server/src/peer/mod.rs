@@ -1,0 +1,365 @@
+//! The transport between nodes. Connections share the HTTP port, are upgraded from HTTP, and carry opaque frames. Each
+//! lane has one connection per direction. Messages may be dropped, in which case they are counted.
+
+mod ack;
+mod callers;
+mod compression;
+mod credentials;
+mod dial;
+mod frame;
+mod handshake;
+mod inbound;
+mod link;
+mod secret;
+mod socket;
+mod upgrade;
+mod window;
+
+use std::collections::{HashMap, HashSet};
+use std::io;
+use std::sync::atomic::{AtomicU16, AtomicU64, Ordering};
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use bytes::Bytes;
+use callers::Callers;
+use credentials::Credentials;
+#[cfg(any(test, fuzzing))]
+pub(crate) use handshake::read_any as read_first_frame;
+use handshake::{Acking, Offer};
+use hyper::HeaderMap;
+use link::{Link, Parcel, Unsent};
+use quorate_core::cluster_version::ClusterVersion;
+use quorate_core::id::{Address, ClusterId, ClusterName, NodeId};
+use quorate_storage::locked;
+use socket2::{SockRef, TcpKeepalive};
+use tokio::io::{AsyncRead, AsyncWrite};
+use tokio::net::TcpStream;
+use tokio::sync::watch;
+
+use crate::config::PeerCompression;
+use crate::security::tls::TlsClient;
+use crate::security::tokens::Tokens;
+pub use handshake::{Lane, PATH, UPGRADE};
+pub use inbound::Objection;
+pub use secret::{Secret, SecretError};
+pub use upgrade::upgrade;
+
+/// The maximum number of outbound links, including idle ones.
+const LINKS_MAX: usize = 4_096;
+/// The maximum number of warnings about peers that are remembered to suppress repeats.
+const WARNINGS_MAX: usize = 1_024;
+
+/// The identity and credentials that this node presents to its peers.
+#[derive(Clone, Debug)]
+pub struct PeerIdentity {
+    /// The node's name.
+    pub node: NodeId,
+    /// The name of its cluster.
+    pub cluster: ClusterName,
+    /// Its advertised address.
+    pub address: Address,
+    /// A random id of this process, new at each start.
+    pub instance: u64,
+    /// The cluster secret, if one is required.
+    pub secret: Option<Secret>,
+    /// The TLS client for outbound connections, if TLS is enabled.
+    pub tls: Option<TlsClient>,
+}
+
+/// A handler for inbound messages and peer events.
+pub trait Receive: Send + Sync + 'static {
+    /// Handles messages that arrived together, in order, and waits for capacity if necessary. Returning an error closes
+    /// their connection, as does raising `objection` later.
+    fn receive(
+        &self,
+        from: &NodeId,
+        lane: Lane,
+        frames: Vec<Bytes>,
+        objection: &Objection,
+    ) -> impl Future<Output = Result<(), String>> + Send;
+
+    /// Reports a peer's address and the highest cluster version that it supports, before any of its messages.
+    fn speaks(
+        &self,
+        node: &NodeId,
+        address: &Address,
+        cluster_version: ClusterVersion,
+    ) -> impl Future<Output = ()> + Send;
+
+    /// Reports that the peer at `address` has rejected this node.
+    fn refused(&self, by: &NodeId, address: &Address, reason: &str) -> impl Future<Output = ()> + Send;
+}
+
+/// Message counters since the process started.
+#[derive(Debug, Default)]
+pub struct PeerCounters {
+    /// Written to a connection.
+    pub sent: AtomicU64,
+    /// Dropped for lack of a connection or of queue capacity.
+    pub dropped: AtomicU64,
+    /// Read from a connection.
+    pub received: AtomicU64,
+    /// Received, but could not be decoded.
+    pub malformed: AtomicU64,
+}
+
+/// The connections of one node.
+pub struct Peers<R>(Arc<Shared<R>>);
+
+impl<R> Clone for Peers<R> {
+    fn clone(&self) -> Self {
+        Self(self.0.clone())
+    }
+}
+
+/// A kind of warning about a peer.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+enum Warning {
+    Malformed,
+    Unauthenticated,
+}
+
+struct Shared<R> {
+    identity: PeerIdentity,
+    /// The ID of this node's cluster. It can change while the node is empty.
+    cluster: watch::Sender<Option<ClusterId>>,
+    receiver: R,
+    counters: PeerCounters,
+    callers: Callers,
+    credentials: Credentials,
+    compression: Mutex<compression::Policy>,
+    /// The addresses of members.
+    book: Mutex<HashMap<NodeId, Address>>,
+    links: Mutex<HashMap<(Address, Lane), Link>>,
+    warned: Mutex<HashSet<(NodeId, Warning)>>,
+    /// The cluster version that peers must support. Older releases are rejected.
+    needed: AtomicU16,
+    runtime: tokio::runtime::Handle,
+}
+
+impl<R: Receive> Peers<R> {
+    /// Creates a transport without connections. Must be called inside the tokio runtime that will run them.
+    pub fn new(identity: PeerIdentity, receiver: R) -> Self {
+        Self::with_tokens(identity, receiver, None)
+    }
+
+    /// Like [`Self::new`], for a node that requires client tokens. Without a secret or TLS, peers authenticate with
+    /// those tokens.
+    pub(crate) fn with_tokens(identity: PeerIdentity, receiver: R, tokens: Option<Arc<Tokens>>) -> Self {
+        let tokens = tokens.filter(|_| identity.secret.is_none() && identity.tls.is_none());
+        Self(Arc::new(Shared {
+            credentials: Credentials::new(tokens),
+            identity,
+            cluster: watch::Sender::new(None),
+            receiver,
+            counters: PeerCounters::default(),
+            callers: Callers::default(),
+            compression: Mutex::default(),
+            book: Mutex::default(),
+            links: Mutex::default(),
+            warned: Mutex::default(),
+            needed: AtomicU16::new(ClusterVersion::FIRST.number()),
+            runtime: tokio::runtime::Handle::current(),
+        }))
+    }
+
+    /// Sets the address of a node.
+    pub fn set_address(&self, node: NodeId, address: Address) {
+        locked(&self.0.book).insert(node, address);
+    }
+
+    /// Sets the peers whose traffic is compressed.
+    pub(crate) fn set_compression(&self, mode: PeerCompression) {
+        if mode != PeerCompression::default() {
+            tracing::info!("compression of peer traffic: {mode:?} (--peer-compression)");
+        }
+        locked(&self.0.compression).mode = mode;
+    }
+
+    /// Sets the members of the other regions.
+    pub(crate) fn set_remote(&self, members: HashSet<NodeId>) {
+        locked(&self.0.compression).remote = members;
+    }
+
+    /// Sets the cluster version that peers must support.
+    pub fn set_needed(&self, cluster_version: ClusterVersion) {
+        self.0.needed.store(cluster_version.number(), Ordering::Relaxed);
+    }
+
+    /// Sets the ID of this node's cluster. Outbound connections that have presented another one are closed.
+    pub(crate) fn set_cluster(&self, cluster: Option<ClusterId>) {
+        self.0.cluster.send_replace(cluster);
+    }
+
+    /// Sets the key by which the members of this node's cluster authenticate each other.
+    pub(crate) fn set_member_key(&self, key: [u8; 32]) {
+        self.0.credentials.set_member_key(key);
+    }
+
+    /// Sends a batch of messages to a member. Drops them if its address is unknown or the queue is full.
+    pub fn send(&self, to: &NodeId, lane: Lane, frames: Vec<Bytes>) {
+        let address = locked(&self.0.book).get(to).cloned();
+        match address {
+            Some(address) => self.0.send(Some(to), address, lane, frames),
+            None => self.0.dropped(frames.len()),
+        }
+    }
+
+    /// Sends a message to whichever node listens at `address`.
+    pub fn contact(&self, address: Address, frame: Bytes) {
+        self.0.send(None, address, Lane::Membership, vec![frame]);
+    }
+
+    /// Waits until all messages queued for connected peers have been written.
+    pub async fn flushed(&self) {
+        let links: Vec<Link> = locked(&self.0.links).values().cloned().collect();
+        for link in links {
+            link.flushed().await;
+        }
+    }
+
+    /// Serves an inbound connection until it closes. Sends no acknowledgements.
+    pub async fn serve(&self, stream: impl AsyncRead + AsyncWrite + Unpin, max_cluster_version: ClusterVersion) {
+        let offer = Offer {
+            max_cluster_version,
+            acking: Acking::Never,
+            cluster: None,
+            authenticates: false,
+            accepts_lz4: false,
+        };
+        self.0.clone().serve(stream, offer).await;
+    }
+
+    /// Returns true if a node has an open connection to this one.
+    pub(crate) fn is_connected(&self, node: &NodeId) -> bool {
+        self.0.callers.contains(node)
+    }
+
+    /// Returns true if any node has an open connection to this one.
+    pub(crate) fn has_connections(&self) -> bool {
+        !self.0.callers.is_empty()
+    }
+
+    /// Returns the message counters.
+    #[must_use]
+    pub fn counters(&self) -> &PeerCounters {
+        &self.0.counters
+    }
+}
+
+impl<R: Receive> Shared<R> {
+    fn send(self: &Arc<Self>, to: Option<&NodeId>, address: Address, lane: Lane, mut frames: Vec<Bytes>) {
+        frames.retain(|frame| {
+            let fits = u32::try_from(frame.len()).is_ok_and(|length| length <= lane.frame_bytes_max());
+            if !fits {
+                let length = frame.len();
+                tracing::warn!("dropped a message of {length} bytes for {address}: it exceeds the frame size limit");
+                self.dropped(1);
+            }
+            fits
+        });
+        let mut parcel = Parcel { to: to.cloned(), frames };
+        // A link that ended while idle is replaced once. The new one cannot have ended yet.
+        for _ in 0..2 {
+            let Some(link) = self.link(&address, lane) else { break };
+            match link.send(parcel) {
+                Ok(()) => return,
+                Err(Unsent::Full(count)) => return self.dropped(count),
+                Err(Unsent::Ended(unsent)) => parcel = unsent,
+            }
+            self.forget_ended(&address, lane);
+        }
+        self.dropped(parcel.frames.len());
+    }
+
+    /// Reports a peer's cluster version, unless the peer only shares its name with a member.
+    async fn report_version(&self, node: &NodeId, address: &Address, offer: Offer) {
+        let is_namesake = self.is_foreign(offer) && locked(&self.book).contains_key(node);
+        if !is_namesake {
+            self.receiver.speaks(node, address, offer.max_cluster_version).await;
+        }
+    }
+
+    fn link(self: &Arc<Self>, address: &Address, lane: Lane) -> Option<Link> {
+        let mut links = locked(&self.links);
+        if let Some(link) = links.get(&(address.clone(), lane)) {
+            return Some(link.clone());
+        }
+        if links.len() >= LINKS_MAX {
+            return None;
+        }
+        let _runtime = self.runtime.enter();
+        let link = Link::start(self.clone(), address.clone(), lane);
+        links.insert((address.clone(), lane), link.clone());
+        Some(link)
+    }
+}
+
+impl<R> Shared<R> {
+    /// Returns this side's headers of the HTTP upgrade.
+    fn offer(&self, cluster: Option<ClusterId>) -> HeaderMap {
+        let accepts_lz4 = locked(&self.compression).mode != PeerCompression::Off;
+        handshake::offer(self.credentials.are_required(), accepts_lz4, cluster)
+    }
+
+    /// Returns true if a peer is known to belong to another cluster.
+    fn is_foreign(&self, offer: Offer) -> bool {
+        self.cluster.borrow().zip(offer.cluster).is_some_and(|(ours, theirs)| ours != theirs)
+    }
+
+    /// Returns the reason for rejecting a peer that supports cluster versions only up to `supported`, if that is too
+    /// old.
+    fn too_old(&self, supported: ClusterVersion) -> Option<String> {
+        let needed = self.needed.load(Ordering::Relaxed);
+        (supported.number() < needed).then(|| {
+            format!(
+                "its release supports cluster version {supported}, but the cluster is at {needed}: run a newer release"
+            )
+        })
+    }
+
+    /// Counts dropped messages.
+    fn dropped(&self, messages: usize) {
+        self.counters.dropped.fetch_add(messages.try_into().unwrap_or(u64::MAX), Ordering::Relaxed);
+    }
+
+    /// Ends the backoff of all links to `address`, after an inbound connection has shown that the node is alive.
+    fn wake_links(&self, address: &Address) {
+        let links = locked(&self.links);
+        for lane in Lane::ALL {
+            if let Some(link) = links.get(&(address.clone(), lane)) {
+                link.wake();
+            }
+        }
+    }
+
+    fn forget_ended(&self, address: &Address, lane: Lane) {
+        let mut links = locked(&self.links);
+        let place = (address.clone(), lane);
+        if links.get(&place).is_some_and(Link::has_ended) {
+            links.remove(&place);
+        }
+    }
+
+    fn warn_once(&self, peer: &NodeId, warning: Warning, reason: &str) {
+        let mut warned = locked(&self.warned);
+        if warned.len() < WARNINGS_MAX && warned.insert((peer.clone(), warning)) {
+            let what = match warning {
+                Warning::Malformed => "sent a malformed message",
+                Warning::Unauthenticated => "failed to authenticate",
+            };
+            tracing::warn!("{peer} {what} ({reason}); connection closed, further warnings are suppressed");
+        }
+    }
+}
+
+/// Disables Nagle's algorithm, and enables TCP keepalive to detect a host that vanishes without closing the connection.
+pub(crate) fn keep_alive(stream: &TcpStream) -> io::Result<()> {
+    stream.set_nodelay(true)?;
+    let probes = TcpKeepalive::new().with_time(Duration::from_secs(10)).with_interval(Duration::from_secs(5));
+    SockRef::from(stream).set_tcp_keepalive(&probes)
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,7 @@
+//! The node as a process of the operating system: signals, reloading files, resource limits and scheduling.
+
+pub(crate) mod descriptors;
+pub mod memory;
+pub mod reload;
+pub mod signals;
+pub mod yielding;

@@ -1,0 +1,73 @@
+//! Reloading files while the node runs: when they change, and on request.
+
+use std::sync::{Arc, Mutex, PoisonError, Weak};
+use std::time::Duration;
+
+use tokio::time::interval;
+
+/// The interval between checks of the files.
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
+
+/// State that is reloaded from files.
+pub trait Reload: Send + Sync + 'static {
+    /// Applies the current content of the files, and returns a description of any change.
+    ///
+    /// # Errors
+    /// A message that describes the problem with the files. The previous state stays in effect.
+    fn reload(&self) -> Result<Option<String>, String>;
+}
+
+/// Everything that is reloaded on request. Clones share the list.
+#[derive(Clone, Default)]
+pub struct Reloads(Arc<Mutex<Vec<Arc<dyn Reload>>>>);
+
+impl Reloads {
+    pub fn add(&self, read: Arc<dyn Reload>) {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner).push(read);
+    }
+
+    /// Reloads all files, and logs changes and errors.
+    pub(crate) async fn reload(&self) {
+        let all = self.0.lock().unwrap_or_else(PoisonError::into_inner).clone();
+        let read = move || all.iter().map(|read| read.reload()).collect::<Vec<_>>();
+        let Ok(results) = tokio::task::spawn_blocking(read).await else { return };
+        if results.iter().all(|result| *result == Ok(None)) {
+            tracing::info!("reloaded all files; nothing has changed");
+        }
+        for result in results {
+            match result {
+                Ok(change) => change.iter().for_each(|change| tracing::info!("{change}")),
+                Err(error) => report_error(&error),
+            }
+        }
+    }
+}
+
+/// Polls for changes until the target is dropped. A repeated error is logged once.
+pub(crate) async fn follow(read: Weak<impl Reload>) {
+    let mut polls = interval(POLL_INTERVAL);
+    let mut last_error = String::new();
+    loop {
+        polls.tick().await;
+        let Some(read) = read.upgrade() else { return };
+        // The file may be on a stalled disk.
+        let Ok(result) = tokio::task::spawn_blocking(move || read.reload()).await else { return };
+        match result {
+            Ok(change) => {
+                last_error.clear();
+                if let Some(change) = change {
+                    tracing::info!("{change}");
+                }
+            }
+            Err(error) if last_error != error => {
+                report_error(&error);
+                last_error = error;
+            }
+            Err(_) => {}
+        }
+    }
+}
+
+fn report_error(error: &str) {
+    tracing::error!("{error}; keeping the previous configuration");
+}

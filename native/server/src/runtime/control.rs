@@ -1,0 +1,295 @@
+//! Drives the control plane on its own thread. It never blocks on another state machine.
+
+use std::collections::HashMap;
+use std::time::Duration;
+
+use bytes::Bytes;
+use quorate_core::broadcast::{EventTimestamp, Notification, QueryId, QueryResult};
+use quorate_core::effects::Outputs;
+use quorate_core::id::{ClusterId, NodeId, Token};
+use quorate_core::layout::{ChangeError, LayoutId, PlanError};
+use quorate_core::node::{BroadcastSendError, Input, JoinError, Node, Output};
+use quorate_core::storage::Seq;
+use quorate_core::time::Time;
+use quorate_storage::Store;
+use tokio::sync::{oneshot, watch};
+
+use super::announcements::Announcements;
+use super::applications::{Applications, IncomingQuery};
+use super::callers::respond;
+use super::cluster_ids::ClusterIds;
+use super::event_sink::EventSink;
+use super::fatal::die;
+use super::inbox::Inbox;
+use super::input::ControlInput;
+use super::machine::{Due, Machine};
+use super::outbox::Outbox;
+use super::replication::SharedReplication;
+use crate::discovery::Discovery;
+use crate::observability::trace;
+use crate::peer::Peers;
+
+/// The retry interval when a state machine's queue is full.
+const RETRY_INTERVAL: Duration = Duration::from_millis(5);
+
+pub(super) struct ControlMachine {
+    node: Node<Store>,
+    store: Store,
+    peers: Peers<Inbox>,
+    outbox: Outbox,
+    discovery: Discovery,
+    announcements: Announcements,
+    introductions: HashMap<Token, oneshot::Sender<Result<NodeId, JoinError>>>,
+    layout_requests: HashMap<Token, oneshot::Sender<Result<LayoutId, ChangeError>>>,
+    layout_changes: HashMap<Token, oneshot::Sender<Result<LayoutId, PlanError>>>,
+    fired: HashMap<Token, oneshot::Sender<Result<EventTimestamp, BroadcastSendError>>>,
+    starting_queries: HashMap<Token, oneshot::Sender<Result<QueryResult, BroadcastSendError>>>,
+    /// The callers waiting for the responses to a query.
+    queries: HashMap<QueryId, oneshot::Sender<Result<QueryResult, BroadcastSendError>>>,
+    applications: Applications,
+    next_token: u64,
+    /// The cluster whose ID and member key have been passed to the transport.
+    cluster: Option<ClusterId>,
+    /// The layout whose regions have been passed to the transport.
+    layout: LayoutId,
+    pub(super) cluster_ids: ClusterIds,
+    pub(super) replication: SharedReplication,
+    trace: trace::Membership,
+    witness: EventSink,
+    /// Notified once the shutdown announcement is durable and has been sent.
+    stopping: Option<oneshot::Sender<()>>,
+    /// Set once the node has left the cluster permanently.
+    left: watch::Sender<bool>,
+}
+
+impl ControlMachine {
+    pub(super) fn new(
+        node: Node<Store>,
+        peers: Peers<Inbox>,
+        discovery: Discovery,
+        announcements: Announcements,
+        applications: Applications,
+        witness: EventSink,
+        left: watch::Sender<bool>,
+    ) -> Self {
+        let trace = trace::Membership::new(node.id().clone());
+        let (introductions, layout_requests, layout_changes, fired, starting_queries, queries) = Default::default();
+        let (next_token, stopping) = (0, None);
+        let mut machine = Self {
+            store: node.storage().clone(),
+            node,
+            outbox: Outbox::new(peers.clone()),
+            peers,
+            discovery,
+            announcements,
+            introductions,
+            layout_requests,
+            layout_changes,
+            fired,
+            starting_queries,
+            queries,
+            applications,
+            next_token,
+            cluster: None,
+            layout: LayoutId::default(),
+            cluster_ids: ClusterIds::default(),
+            replication: SharedReplication::default(),
+            trace,
+            witness,
+            stopping,
+            left,
+        };
+        machine.prepare_admission();
+        machine
+    }
+
+    /// Passes the known members to the transport, because they may connect before the first step has reported them.
+    fn prepare_admission(&mut self) {
+        self.share_cluster();
+        let members = self.node.membership().members().map(|known| &known.member);
+        for member in members.filter(|member| member.node != *self.node.id()) {
+            self.peers.set_needed(self.node.cluster_version());
+            self.peers.set_address(member.node.clone(), member.address.clone());
+        }
+    }
+
+    fn step(&mut self, now: Time, input: Input) -> Due {
+        self.step_with(now, |node| node.step(now, input))
+    }
+
+    fn respond_to_layout_request(&mut self, token: Token, result: Result<LayoutId, ChangeError>) {
+        match self.layout_changes.remove(&token) {
+            None => respond(self.layout_requests.remove(&token), result),
+            caller => respond(caller, result.map_err(|error| self.node.explain(token, error))),
+        }
+    }
+
+    fn step_with(&mut self, now: Time, step: impl FnOnce(&mut Node<Store>) -> Outputs<'_, Output>) -> Due {
+        let (mut due, mut layout_results) = (Due::default(), Vec::new());
+        for output in step(&mut self.node) {
+            match output {
+                Output::Send { to, envelope } => self.outbox.add(to, &envelope),
+                Output::Contact { address, envelope } => {
+                    let (peers, frame) = (self.peers.clone(), Bytes::from(envelope.encode()));
+                    self.discovery.resolve(address, &envelope, move |found| peers.contact(found, frame.clone()));
+                }
+                Output::Sync { upto } => due.sync = Some(upto),
+                Output::Wake { at } => due.wake = Some(at),
+                Output::Address(entry) => self.peers.set_address(entry.node, entry.address),
+                Output::Level { stored, needed } => {
+                    self.store.need(stored).unwrap_or_else(|error| die(&error));
+                    self.peers.set_needed(needed);
+                }
+                Output::Shards(event) => self.announcements.add(&event),
+                Output::Introduced { token, result } => respond(self.introductions.remove(&token), result),
+                Output::LayoutChanged { token, result } => layout_results.push((token, result)),
+                Output::Fired { token, result } => respond(self.fired.remove(&token), result),
+                Output::Asked { token, result } => match (self.starting_queries.remove(&token), result) {
+                    (Some(waiting), Ok(id)) => {
+                        self.queries.insert(id, waiting);
+                    }
+                    (waiting, Err(error)) => respond(waiting, Err(error)),
+                    (None, Ok(_)) => {}
+                },
+                Output::Heard(Notification::Event { event, is_late }) => {
+                    self.applications.deliver_event(event, is_late);
+                }
+                Output::Heard(Notification::Question { from, id, name, payload, timeout }) => {
+                    self.applications.deliver_query(IncomingQuery { from, id, name, payload, timeout });
+                }
+                Output::Heard(Notification::Answers(result)) => respond(self.queries.remove(&result.id), Ok(result)),
+                // A response fails only if its query is over.
+                Output::Answered { .. } => {}
+                Output::Left => _ = self.left.send_replace(true),
+                Output::Failed(error) => die(&error),
+                Output::Event(event) => {
+                    self.trace.log(&event);
+                    self.witness.note(event);
+                }
+            }
+        }
+        for (token, result) in layout_results {
+            self.respond_to_layout_request(token, result);
+        }
+        self.discovery.look_up(self.node.membership());
+        self.share_cluster();
+        if !self.announcements.deliver() {
+            let soon = now + RETRY_INTERVAL;
+            due.wake = Some(due.wake.map_or(soon, |at| at.min(soon)));
+        }
+        due
+    }
+
+    fn share_cluster(&mut self) {
+        self.replication.update(self.node.rings());
+        if self.layout != self.node.rings().id {
+            self.layout = self.node.rings().id;
+            self.peers.set_remote(self.node.remote_members().into_iter().collect());
+        }
+        if self.cluster != self.node.cluster()
+            && let Some(key) = self.node.member_key()
+        {
+            self.cluster = self.node.cluster();
+            self.cluster_ids.enter(self.cluster);
+            self.peers.set_member_key(key);
+            self.peers.set_cluster(self.cluster);
+        }
+    }
+
+    const fn new_token(&mut self) -> Token {
+        self.next_token += 1;
+        Token(self.next_token)
+    }
+}
+
+impl Machine for ControlMachine {
+    type Input = ControlInput;
+
+    fn on_input(&mut self, now: Time, input: ControlInput) -> Due {
+        match input {
+            ControlInput::Message { from, envelope } => {
+                if !self.discovery.admit(&from, &envelope) {
+                    return Due::default();
+                }
+                self.step(now, Input::Message { from, envelope: *envelope })
+            }
+            ControlInput::PeerVersion { node, address, cluster_version } => {
+                self.step(now, Input::Speaks { node, address, level: cluster_version })
+            }
+            ControlInput::Refused { node, address, reason } => {
+                let due = self.step(now, Input::Refused { node, address, reason });
+                if let Some(ClusterId(id)) = self.cluster.filter(|_| self.node.duplicate_warning().is_some()) {
+                    // The clients of a copy must not follow its ring to the original cluster.
+                    self.cluster_ids.replace(ClusterId(!id));
+                }
+                due
+            }
+            ControlInput::Shard(event) => self.step(now, Input::Shard(event)),
+            ControlInput::Introduce { address, outcome } => {
+                let token = self.new_token();
+                self.introductions.insert(token, outcome);
+                self.step(now, Input::Introduce { token, address })
+            }
+            ControlInput::LayoutRequest { request, outcome } => {
+                let token = self.new_token();
+                self.layout_requests.insert(token, outcome);
+                self.step(now, Input::Wish { token, wish: request })
+            }
+            ControlInput::ChangeLayout { base, changes, outcome } => {
+                let token = self.new_token();
+                self.layout_changes.insert(token, outcome);
+                self.step_with(now, |node| node.change_layout(now, token, Some(base), changes))
+            }
+            ControlInput::Leave { outcome } => {
+                let token = self.new_token();
+                self.layout_requests.insert(token, outcome);
+                self.step(now, Input::Leave { token })
+            }
+            ControlInput::Fire { name, payload, outcome } => {
+                let token = self.new_token();
+                self.fired.insert(token, outcome);
+                self.step(now, Input::Fire { token, name, payload })
+            }
+            ControlInput::Query { request: starting_queries, outcome } => {
+                let token = self.new_token();
+                self.starting_queries.insert(token, outcome);
+                self.step(now, Input::Ask { token, asked: starting_queries })
+            }
+            ControlInput::Respond { to, id, payload } => {
+                let token = self.new_token();
+                self.step(now, Input::Answer { token, asker: to, id, payload })
+            }
+            ControlInput::Stop { notify } => {
+                let due = self.step(now, Input::Stop);
+                self.stopping = Some(notify);
+                due
+            }
+            ControlInput::Inspect(inspect) => {
+                inspect(&self.node);
+                Due::default()
+            }
+            ControlInput::Follow(interval) => {
+                self.node.follow_events(interval);
+                Due::default()
+            }
+        }
+    }
+
+    fn on_time(&mut self, now: Time) -> Due {
+        self.step(now, Input::Timer)
+    }
+
+    fn on_durable(&mut self, now: Time, upto: Seq) -> Due {
+        self.step(now, Input::Durable { upto })
+    }
+
+    fn flush_outputs(&mut self) {
+        self.outbox.flush();
+    }
+
+    /// Completes a shutdown. Its announcement waits until the state that it reports is durable, so it has only now
+    /// reached the transport.
+    fn on_idle(&mut self) {
+        respond(self.stopping.take(), ());
+    }
+}

@@ -1,0 +1,241 @@
+//! Drives a shard, and matches its replies to the waiting callers.
+
+use std::collections::HashMap;
+use std::task::Waker;
+use std::time::Duration;
+
+use quorate_core::effects::Outputs;
+use quorate_core::error::RequestError;
+use quorate_core::event::OperationKind;
+use quorate_core::id::Token;
+use quorate_core::shard::{Input, Operation, Output, Request, Shard};
+use quorate_core::storage::Seq;
+use quorate_core::time::Time;
+use quorate_storage::{Store, Writer};
+use tokio::sync::mpsc;
+
+use super::arrival::Arrival;
+use super::callers::{Callers, respond};
+use super::clock::Clock;
+use super::early::Early;
+use super::event_sink::EventSink;
+use super::fatal::die;
+use super::inline::TurnStart;
+use super::input::{ControlInput, PageSender, Regions, ShardInput};
+use super::machine::{Due, Machine};
+use super::outbox::Outbox;
+use super::peer_spans::PeerSpans;
+use super::wake::send_or_block;
+use crate::observability::spans::Recording;
+use crate::observability::trace;
+
+/// The interval at which the shard is given the wall-clock time.
+const WALL_INTERVAL: Duration = Duration::from_secs(1);
+/// The bytes of a value that count as one more step.
+const STEP_BYTES: usize = 512;
+/// The steps that a change of a CRDT counts as.
+const CHANGE_STEPS: usize = 8;
+
+pub(super) struct ShardMachine {
+    pub(super) shard: Shard<Store>,
+    pub(super) clock: Clock,
+    pub(super) outbox: Outbox,
+    pub(super) control: mpsc::Sender<ControlInput>,
+    callers: Callers,
+    /// Clients that wait for a page of keys.
+    listed: HashMap<Token, PageSender>,
+    next_list: u64,
+    wall_due: Time,
+    log: trace::Data,
+    witness: EventSink,
+    spans: PeerSpans,
+    turn: Option<TurnStart>,
+    early: Early<Arrival>,
+}
+
+impl ShardMachine {
+    pub(super) fn new(
+        mut shard: Shard<Store>,
+        clock: Clock,
+        outbox: Outbox,
+        control: mpsc::Sender<ControlInput>,
+        witness: EventSink,
+    ) -> Self {
+        if shard.storage_mut().enable_prefetch() {
+            shard.enable_prefetch();
+        }
+        let (callers, listed, log, spans, turn, early) = Default::default();
+        let (next_list, wall_due) = (0, Time::ZERO);
+        Self { shard, clock, outbox, control, callers, listed, next_list, wall_due, log, witness, spans, turn, early }
+    }
+
+    fn step(&mut self, now: Time, input: Input) -> Due {
+        self.step_with(now, |shard| shard.step(now, input))
+    }
+
+    fn receive(&mut self, now: Time, arrival: &Arrival) -> Due {
+        let mut due = Due::default();
+        for envelope in arrival.envelopes() {
+            trace::log_peer_request(&arrival.from, &envelope);
+            self.spans.on_receive(&arrival.from, &envelope);
+            due.add(self.step(now, Input::Message { from: arrival.from.clone(), envelope }));
+        }
+        due
+    }
+
+    fn request(&mut self, now: Time, token: Token, request: Request, regions: Regions) -> Due {
+        match regions {
+            Regions::Local => self.step(now, Input::Request { token, request }),
+            Regions::All => self.step_with(now, |shard| shard.request_in_all_regions(now, token, request)),
+        }
+    }
+
+    fn await_page(&mut self, page: PageSender, recording: Option<Recording>) -> Token {
+        self.spans.add_listing(recording);
+        let token = Token(self.next_list);
+        self.next_list += 1;
+        self.listed.insert(token, page);
+        token
+    }
+
+    fn step_with(&mut self, now: Time, step: impl FnOnce(&mut Shard<Store>) -> Outputs<'_, Output>) -> Due {
+        let turn = *self.turn.get_or_insert_with(TurnStart::now);
+        turn.step(|| self.execute(now, step))
+    }
+
+    fn execute(&mut self, now: Time, step: impl FnOnce(&mut Shard<Store>) -> Outputs<'_, Output>) -> Due {
+        let mut due = Due::default();
+        for output in step(&mut self.shard) {
+            match output {
+                Output::Send { to, envelope } => {
+                    self.spans.on_send(now, &to, &envelope);
+                    self.outbox.add(to, &envelope);
+                }
+                Output::Reply { token, reply } => self.callers.record_reply(now, token, reply),
+                // A page contains only durable rows, so it need not wait for the end of the turn.
+                Output::Listed { token, result } => respond(self.listed.remove(&token), *result),
+                Output::Sync { upto } => due.sync = Some(upto),
+                Output::Wake { at } => due.wake = Some(at),
+                Output::Control(event) => {
+                    // Cannot deadlock: the control plane never blocks on a shard.
+                    send_or_block(&self.control, ControlInput::Shard(event));
+                }
+                Output::Failed(error) => die(&error),
+                Output::Event(event) => {
+                    self.log.log(&event);
+                    self.witness.note(event);
+                }
+            }
+        }
+        Due { wake: self.spans.end_step(now, due.wake), ..due }
+    }
+}
+
+/// Estimates the work for an input, in steps with small values.
+fn steps(input: &ShardInput) -> usize {
+    let of_bytes = |bytes: usize| 1 + bytes / STEP_BYTES;
+    let of_request = |request: &Request| match &request.operation {
+        Operation::Get => 1,
+        Operation::Write { value, .. } => of_bytes(value.value().map_or(0, |value| value.bytes.len())),
+        // It rewrites a value of unknown size.
+        Operation::Change { .. } => CHANGE_STEPS,
+    };
+    match input {
+        ShardInput::Messages(arrival) => arrival.frames.iter().map(|frame| of_bytes(frame.len())).sum(),
+        ShardInput::Request { request, .. } => of_request(request),
+        ShardInput::Batch { requests, .. } => requests.iter().map(of_request).sum(),
+        _ => usize::MAX,
+    }
+}
+
+impl Machine for ShardMachine {
+    type Input = ShardInput;
+
+    const WRITER: Option<Writer> = Some(Writer::Eventual);
+
+    const STEPS: Option<fn(&ShardInput) -> usize> = Some(steps);
+
+    fn on_input(&mut self, now: Time, input: ShardInput) -> Due {
+        match input {
+            ShardInput::Messages(arrival) => {
+                self.early.hold(now, arrival).map(|arrival| self.receive(now, &arrival)).unwrap_or_default()
+            }
+            ShardInput::Request { mut request, regions, caller, recording } => {
+                self.spans.add_eventual(&mut request, recording.as_ref());
+                let (is_affordable, token) = (self.callers.can_afford(&caller), self.callers.add(caller));
+                if !is_affordable {
+                    self.callers.record_reply(now, token, Box::new(Err(RequestError::Overloaded)));
+                    return Due::default();
+                }
+                self.request(now, token, request, regions)
+            }
+            ShardInput::Batch { requests, regions, budget, replies, recording } => {
+                let secret = self.shard.routing().map(|routing| routing.secret.clone());
+                let tokens = self.callers.add_batch(now, &requests, budget.clone(), secret, replies);
+                let mut due = Due::default();
+                for (token, mut request) in tokens.zip(requests) {
+                    self.spans.add_eventual(&mut request, recording.as_ref());
+                    if budget.is_spent() && request.kind() == OperationKind::Get {
+                        self.callers.record_reply(now, token, Box::new(Err(RequestError::Overloaded)));
+                    } else {
+                        due.add(self.request(now, token, request, regions));
+                    }
+                }
+                due
+            }
+            ShardInput::List { request, page, recording } => {
+                let token = self.await_page(page, recording);
+                self.step(now, Input::List { token, request })
+            }
+            ShardInput::ListSorted { request, page, recording } => {
+                let token = self.await_page(page, recording);
+                self.step_with(now, |shard| shard.list_sorted(now, token, request))
+            }
+            ShardInput::Control(event) => self.step(now, Input::Control(event)),
+            ShardInput::Inspect(inspect) => {
+                inspect(&self.shard);
+                Due::default()
+            }
+            ShardInput::Stop { notify } => {
+                let due = self.step(now, Input::Stop);
+                respond(Some(notify), ());
+                due
+            }
+            ShardInput::Follow(interval) => {
+                self.shard.follow_events(interval);
+                Due::default()
+            }
+        }
+    }
+
+    fn on_time(&mut self, now: Time) -> Due {
+        self.shard.storage().collect_loads();
+        let mut due = Due::default();
+        if now >= self.wall_due {
+            self.wall_due = now + WALL_INTERVAL;
+            due = self.step(now, Input::Wall(self.clock.wall()));
+        }
+        for arrival in self.early.release(now, self.shard.routing().is_some()) {
+            due.add(self.receive(now, &arrival));
+        }
+        due.add(self.step(now, Input::Timer));
+        Due { wake: due.wake.into_iter().chain(self.early.deadline).min(), ..due }
+    }
+
+    fn on_durable(&mut self, now: Time, upto: Seq) -> Due {
+        self.step(now, Input::Durable { upto })
+    }
+
+    fn has_loads(&self) -> bool {
+        self.shard.storage().has_loads()
+    }
+
+    fn start_loads(&self, waker: &Waker) {
+        self.shard.storage().start_loads(waker);
+    }
+
+    fn flush_outputs(&mut self) {
+        self.turn = None;
+        self.outbox.hand_over_with(self.callers.take_replies());
+    }
+}

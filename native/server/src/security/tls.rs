@@ -1,0 +1,279 @@
+//! TLS for clients, and mutual TLS between nodes. Clients verify a node's certificate; nodes verify each other's
+//! against the same certificate authority (CA). Authorisation happens elsewhere.
+
+use std::path::Path;
+use std::sync::{Arc, Mutex, PoisonError, RwLock};
+use std::time::Duration;
+use std::{fmt, fs, io};
+
+pub use quorate_client::transport::tls::{Duplex, over};
+pub use quorate_client::transport::tls::{TlsClient, TlsError};
+use quorate_client::transport::tls::{authority, certificates, client_builder, connector, pem, unfit, unusable};
+use quorate_core::id::Address;
+use rustls::client::WebPkiServerVerifier;
+use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
+use rustls::crypto::{CryptoProvider, ring};
+use rustls::pki_types::pem::{self, PemObject as _};
+use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName, UnixTime};
+use rustls::server::WebPkiClientVerifier;
+use rustls::sign::CertifiedKey;
+use rustls::{DigitallySignedStruct, InconsistentKeys, ServerConfig, SignatureScheme};
+use tokio::net::TcpStream;
+use tokio::time::timeout;
+use tokio_rustls::{TlsAcceptor, TlsConnector};
+
+use super::certificate::{Candidate, Check, Faults};
+use crate::config::{Origin, TlsFiles};
+use crate::process::reload::{self, Reload};
+
+/// The timeout of a TLS handshake.
+const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);
+/// The first byte of a TLS connection: a handshake record.
+const HANDSHAKE_RECORD: u8 = 22;
+
+impl TlsFiles {
+    /// Reads the files. An unreadable one counts as empty.
+    fn contents(&self) -> Contents {
+        let paths = [Some(&self.certificate), Some(&self.key), self.authority.as_ref()];
+        paths.into_iter().flatten().map(|path| fs::read(path).unwrap_or_default()).collect()
+    }
+
+    /// Builds the acceptor and, if a CA is configured, the connector for peers. Also verifies the certificate.
+    fn load(&self, advertised: Option<&str>) -> Result<(TlsAcceptor, Option<TlsConnector>, Faults), TlsError> {
+        let provider = Arc::new(ring::default_provider());
+        let key = private_key(&self.key)?;
+        let chain = self.chain(&key, &provider)?;
+        let roots = self.authority.as_deref().map(authority).transpose()?;
+        let authorities = self.authority.as_deref().map(|path| certificates(path, "a CA (--tls-ca)")).transpose()?;
+        let faults = Candidate { chain: &chain, authorities, advertised, discovery: self.service.as_deref() }.faults();
+        let builder = ServerConfig::builder_with_provider(provider.clone()).with_safe_default_protocol_versions();
+        let builder = builder.map_err(unfit)?;
+        let builder = match &roots {
+            // Client certificates are optional here: only nodes present one, and the peer route checks for it.
+            Some(roots) => builder.with_client_cert_verifier(
+                WebPkiClientVerifier::builder_with_provider(roots.clone(), provider.clone())
+                    .allow_unauthenticated()
+                    .build()
+                    .map_err(unfit)?,
+            ),
+            None => builder.with_no_client_auth(),
+        };
+        let mut server = builder.with_single_cert(chain.clone(), key.clone_key()).map_err(unfit)?;
+        server.alpn_protocols = vec![b"http/1.1".to_vec()];
+        let client = match roots {
+            Some(roots) => {
+                let verifier = WebPkiServerVerifier::builder_with_provider(roots, provider.clone()).build();
+                let service = self.service.clone().map(ServerName::try_from).transpose().map_err(unfit)?;
+                let verifier = Arc::new(NodeVerifier { verifier: verifier.map_err(unfit)?, service });
+                let config = client_builder(provider)?.dangerous().with_custom_certificate_verifier(verifier);
+                Some(connector(config.with_client_auth_cert(chain, key).map_err(unfit)?))
+            }
+            None => None,
+        };
+        Ok((TlsAcceptor::from(Arc::new(server)), client, faults))
+    }
+
+    /// Returns the certificate chain with the key's certificate first. Users' files often have it last.
+    fn chain(
+        &self,
+        key: &PrivateKeyDer<'static>,
+        provider: &CryptoProvider,
+    ) -> Result<Vec<CertificateDer<'static>>, TlsError> {
+        let mut chain = certificates(&self.certificate, CERTIFICATE)?;
+        let signing = provider.key_provider.load_private_key(key.clone_key());
+        let signing = signing.map_err(|error| unusable(&self.key, KEY, &error))?;
+        let is_of_key = |certificate: &CertificateDer<'static>| {
+            let matched = CertifiedKey::new(vec![certificate.clone()], signing.clone()).keys_match();
+            matches!(matched, Ok(()) | Err(rustls::Error::InconsistentKeys(InconsistentKeys::Unknown)))
+        };
+        let Some(place) = chain.iter().position(is_of_key) else {
+            let reason = format!("the key in {} belongs to another certificate", self.key.display());
+            return Err(unusable(&self.certificate, CERTIFICATE, &reason));
+        };
+        chain[..=place].rotate_right(1);
+        Ok(chain)
+    }
+}
+
+/// The description of the certificate file in errors.
+const CERTIFICATE: &str = "a certificate (--tls-cert)";
+/// The description of the key file in errors.
+const KEY: &str = "the key of the certificate (--tls-key)";
+
+fn private_key(path: &Path) -> Result<PrivateKeyDer<'static>, TlsError> {
+    let content = pem(path, KEY)?;
+    if content.windows(ENCRYPTED.len()).any(|part| part == ENCRYPTED) {
+        let reason = "it is encrypted: remove the passphrase with `openssl pkey -in KEY -out NEW`";
+        return Err(unusable(path, KEY, &reason));
+    }
+    PrivateKeyDer::from_pem_slice(&content).map_err(|error| match error {
+        pem::Error::NoItemsFound => unusable(path, KEY, &"it has no PRIVATE KEY block"),
+        error => unusable(path, KEY, &error),
+    })
+}
+
+/// The marker in the first lines of every encrypted key.
+const ENCRYPTED: &[u8] = b"ENCRYPTED";
+
+/// Standard verification of peers' certificates, with one exception: a peer discovered through DNS has only an IP
+/// address, so a certificate for the discovery name is accepted too.
+#[derive(Debug)]
+struct NodeVerifier {
+    verifier: Arc<WebPkiServerVerifier>,
+    service: Option<ServerName<'static>>,
+}
+
+impl ServerCertVerifier for NodeVerifier {
+    fn verify_server_cert(
+        &self,
+        certificate: &CertificateDer<'_>,
+        intermediates: &[CertificateDer<'_>],
+        name: &ServerName<'_>,
+        stapled: &[u8],
+        now: UnixTime,
+    ) -> Result<ServerCertVerified, rustls::Error> {
+        let is_of = |name| self.verifier.verify_server_cert(certificate, intermediates, name, stapled, now);
+        match (name, &self.service) {
+            (ServerName::IpAddress(_), Some(service)) => is_of(name).or_else(|_| is_of(service)),
+            _ => is_of(name),
+        }
+    }
+
+    fn verify_tls12_signature(
+        &self,
+        message: &[u8],
+        certificate: &CertificateDer<'_>,
+        signature: &DigitallySignedStruct,
+    ) -> Result<HandshakeSignatureValid, rustls::Error> {
+        self.verifier.verify_tls12_signature(message, certificate, signature)
+    }
+
+    fn verify_tls13_signature(
+        &self,
+        message: &[u8],
+        certificate: &CertificateDer<'_>,
+        signature: &DigitallySignedStruct,
+    ) -> Result<HandshakeSignatureValid, rustls::Error> {
+        self.verifier.verify_tls13_signature(message, certificate, signature)
+    }
+
+    fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
+        self.verifier.supported_verify_schemes()
+    }
+}
+
+impl Reload for Current {
+    fn reload(&self) -> Result<Option<String>, String> {
+        let mut known = self.loaded.lock().unwrap_or_else(PoisonError::into_inner);
+        let contents = self.files.contents();
+        if known.contents == contents {
+            return Ok(None);
+        }
+        let (acceptor, connector, faults) =
+            self.files.load(self.advertised.as_deref()).map_err(|error| error.to_string())?;
+        // A single node may run with a certificate that only its clients accept, and must be able to renew it.
+        let is_tolerated = |check: &Check| *check != Check::Validity && known.faults.contains_key(check);
+        if let Some((_, reason)) = faults.iter().find(|(check, _)| !is_tolerated(check)) {
+            return Err(unusable(&self.files.certificate, CERTIFICATE, reason).to_string());
+        }
+        *self.acceptor.write().unwrap_or_else(PoisonError::into_inner) = acceptor;
+        if let (Some(client), Some(connector)) = (&self.client, connector) {
+            client.replace(connector);
+        }
+        *known = Loaded { contents, faults };
+        Ok(Some("reloaded the TLS files; new connections use them".into()))
+    }
+}
+
+/// A node's TLS configuration. It is reloaded when its files change, and applies to new connections.
+#[derive(Clone)]
+pub struct Tls(Arc<Current>);
+
+impl fmt::Debug for Tls {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("Tls")
+    }
+}
+
+/// The configuration currently in effect.
+struct Current {
+    files: TlsFiles,
+    /// The host under which peers reach this node.
+    advertised: Option<String>,
+    loaded: Mutex<Loaded>,
+    acceptor: RwLock<TlsAcceptor>,
+    client: Option<TlsClient>,
+}
+
+/// The files at the last successful load.
+struct Loaded {
+    contents: Contents,
+    faults: Faults,
+}
+
+/// The bytes of each file.
+type Contents = Vec<Vec<u8>>;
+
+/// A connection that was accepted.
+pub(crate) struct Accepted {
+    pub(crate) stream: Box<dyn Duplex>,
+    /// True if the other side presented a certificate signed by the CA.
+    pub(crate) is_certified: bool,
+}
+
+impl Tls {
+    /// Loads the files, and reloads them on change until the result is dropped. An invalid change is logged, and the
+    /// previous configuration stays in effect. Must be called inside a tokio runtime.
+    pub fn watch(files: TlsFiles) -> Result<Self, TlsError> {
+        Self::watch_as(files, None)
+    }
+
+    /// Like [`Self::watch`], but also verifies that certificates cover the advertised address.
+    pub(crate) fn watch_as(files: TlsFiles, advertise: Option<&Address>) -> Result<Self, TlsError> {
+        let advertised = advertise.and_then(|address| Origin::of(true, address)).map(|origin| origin.host);
+        let contents = files.contents();
+        let (acceptor, connector, faults) = files.load(advertised.as_deref())?;
+        if let Some(reason) = faults.values().next() {
+            tracing::warn!("peers and clients may reject the certificate {}: {reason}", files.certificate.display());
+        }
+        let loaded = Mutex::new(Loaded { contents, faults });
+        let client = connector.map(TlsClient::new);
+        let current = Current { files, advertised, loaded, acceptor: RwLock::new(acceptor), client };
+        let current = Arc::new(current);
+        tokio::spawn(reload::follow(Arc::downgrade(&current)));
+        Ok(Self(current))
+    }
+
+    /// Returns the handle for reloading the files.
+    pub(crate) fn reader(&self) -> Arc<dyn Reload> {
+        self.0.clone()
+    }
+
+    /// Returns the configuration for connections to peers; `None` for a standalone node.
+    #[must_use]
+    pub fn client(&self) -> Option<TlsClient> {
+        self.0.client.clone()
+    }
+
+    /// Performs the server's handshake. A plaintext client gets an HTTP error response.
+    pub(crate) async fn accept(&self, stream: TcpStream, needs_tls: &[u8]) -> io::Result<Accepted> {
+        let handshake = async {
+            let mut first = [0; 1];
+            if stream.peek(&mut first).await? == 1 && first[0] != HANDSHAKE_RECORD {
+                return refuse_plain(stream, needs_tls).await;
+            }
+            let acceptor = self.0.acceptor.read().unwrap_or_else(PoisonError::into_inner).clone();
+            let stream = acceptor.accept(stream).await?;
+            let is_certified = stream.get_ref().1.peer_certificates().is_some_and(|chain| !chain.is_empty());
+            Ok(Accepted { stream: Box::new(stream), is_certified })
+        };
+        timeout(HANDSHAKE_TIMEOUT, handshake).await.unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into()))
+    }
+}
+
+async fn refuse_plain(mut stream: TcpStream, response: &[u8]) -> io::Result<Accepted> {
+    use tokio::io::AsyncWriteExt as _;
+    stream.write_all(response).await?;
+    stream.shutdown().await?;
+    Err(io::Error::other("the client does not use TLS"))
+}

@@ -1,0 +1,267 @@
+//! The lifecycle of a node: startup, serving, and graceful shutdown. Every startup error is reported in one sentence.
+
+mod monitor;
+mod supervisor;
+
+use std::io;
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::future::{OptionFuture, join_all};
+use quorate_storage::{OpenError, Store};
+use tokio::signal::unix::{SignalKind, signal};
+use tokio::sync::watch;
+use tokio::time::{Instant, timeout, timeout_at};
+
+use self::supervisor::Supervisor;
+use crate::build::Build;
+use crate::config::{Options, Settings, StorageCompression};
+use crate::dashboard::Gatherer;
+use crate::discovery::Registry;
+use crate::http::{App, Routes, Server, Trust};
+use crate::listener::Listener;
+use crate::observability::audit::AuditLog;
+use crate::observability::logging::LogFileError;
+use crate::observability::metrics::Metrics;
+use crate::observability::watch::Watch;
+use crate::operations::OperationLog;
+use crate::page::Page;
+use crate::peer::{Secret, SecretError};
+use crate::process::reload::Reloads;
+use crate::process::{descriptors, memory};
+use crate::redis::{self, Port, Service};
+use crate::runtime::restart;
+use crate::runtime::{Runtime, RuntimeError};
+use crate::security::tls::{Tls, TlsError};
+use crate::security::tokens::jwt::Jwt;
+use crate::security::tokens::{Tokens, TokensError};
+
+/// The time that in-flight requests get to finish at shutdown.
+const DRAIN_TIMEOUT: Duration = Duration::from_secs(6);
+/// The timeout for flushing the operation log, and the spans, at shutdown.
+const LOG_FLUSH_TIMEOUT: Duration = Duration::from_secs(1);
+/// The timeout of the whole shutdown, including the delivery of the last responses.
+const SHUTDOWN_TIMEOUT: Duration = Duration::from_millis(9_500);
+
+/// A failure to start a node or to shut it down cleanly.
+#[derive(Debug, thiserror::Error)]
+pub enum ServeError {
+    /// The port is taken.
+    #[error("the port {} is in use on {}: stop the process using it, or choose another --port", .0.port(), .0.ip())]
+    PortInUse(SocketAddr),
+    /// The node cannot listen for another reason.
+    #[error("this node cannot listen on {address}: {source}")]
+    Listen {
+        /// The listen address.
+        address: SocketAddr,
+        /// The operating system's error.
+        source: io::Error,
+    },
+    /// The tokens file is unreadable or invalid.
+    #[error(transparent)]
+    Tokens(#[from] TokensError),
+    /// The peer secret is unreadable or invalid.
+    #[error(transparent)]
+    Secret(#[from] SecretError),
+    /// The audit log cannot be opened.
+    #[error(transparent)]
+    Audit(#[from] LogFileError),
+    /// The TLS files are unreadable or invalid.
+    #[error(transparent)]
+    Tls(#[from] TlsError),
+    /// The JWT keys or the audit chain cannot be used.
+    #[error("{0}")]
+    Integration(String),
+    /// The store cannot be opened.
+    #[error(transparent)]
+    Open(#[from] OpenError),
+    /// The state machines did not start.
+    #[error(transparent)]
+    Runtime(#[from] RuntimeError),
+    /// A basic system call failed.
+    #[error("operating system error: {0}")]
+    System(#[from] io::Error),
+    /// The final flush failed.
+    #[error("the last writes could not be made durable, and were not acknowledged: {0}")]
+    Flush(#[from] quorate_core::storage::StorageError),
+}
+
+fn not_bound(address: SocketAddr) -> impl FnOnce(io::Error) -> ServeError {
+    move |source| match source.kind() {
+        io::ErrorKind::AddrInUse => ServeError::PortInUse(address),
+        _ => ServeError::Listen { address, source },
+    }
+}
+
+fn bind_redis(settings: &mut Settings, server: &Server) -> Result<Vec<(Port, SocketAddr, Listener)>, ServeError> {
+    let bind = |(port, address)| match server.listener().beside(address) {
+        Ok(listener) => Ok((port, address, listener)),
+        // `PortInUse` would advise another --port.
+        Err(source) => Err(ServeError::Listen { address, source }),
+    };
+    let open = Port::ALL.into_iter().filter_map(|port| Some((port, port.address(settings)?)));
+    let mut listeners = open.map(bind).collect::<Result<Vec<_>, _>>()?;
+    for port in Port::ALL {
+        let standby = redis::bind_standby(settings, port, server.listener());
+        listeners.extend(standby.map(|(address, listener)| (port, address, listener)));
+    }
+    Ok(listeners)
+}
+
+/// Starts to serve the Redis ports. Awaiting the result closes them, and waits for the commands in flight.
+fn serve_redis(
+    service: &Arc<Service>,
+    listeners: Vec<(Port, SocketAddr, Listener)>,
+) -> impl Future<Output = ()> + use<> {
+    let (stop, stopped) = watch::channel(false);
+    let spawn = |(port, address, listener): (Port, _, _)| {
+        let kind = if service.is_standby(port, address) { ", a standby port for phpredis" } else { "" };
+        tracing::info!("serving the Redis protocol for {} keys on {address}{kind}", port.name());
+        tokio::spawn(redis::serve(service.clone(), port, listener, stopped.clone()))
+    };
+    let serving = join_all(listeners.into_iter().map(spawn));
+    async move {
+        stop.send_replace(true);
+        let _ = timeout(DRAIN_TIMEOUT, serving).await;
+    }
+}
+
+async fn open_store(settings: &Settings) -> Result<Store, ServeError> {
+    let (path, kind, durability) = (settings.data_dir.clone(), settings.storage, settings.durability);
+    let cache = settings.cache_size;
+    // Replaying the journal takes up to 100 MiB.
+    let open = move || Store::open(&path, kind, durability, cache).inspect(|_| memory::release_free());
+    let store = tokio::task::spawn_blocking(open).await.map_err(io::Error::other)??;
+    if settings.storage_compression == StorageCompression::Lz4 {
+        store.enable_compression();
+    }
+    if store.durability().is_some() {
+        tracing::info!("caching up to {} MiB of stored data (--cache-size)", cache.bytes() >> 20);
+        restart::watch(&settings.data_dir);
+    }
+    Ok(store)
+}
+
+fn watch_tokens(settings: &Settings, reloads: &Reloads) -> Result<Option<Arc<Tokens>>, ServeError> {
+    let Some(path) = settings.tokens_file.clone() else { return Ok(None) };
+    let jwt = settings.integrations.jwt.clone().map(Jwt::watch).transpose().map_err(ServeError::Integration)?;
+    jwt.iter().for_each(|jwt| reloads.add(jwt.clone()));
+    let tokens = Tokens::watch_with(path, jwt)?;
+    reloads.add(tokens.clone());
+    Ok(Some(tokens))
+}
+
+fn open_audit_log(settings: &Settings, reloads: &Reloads) -> Result<Option<AuditLog>, ServeError> {
+    let Some(path) = &settings.audit_log else { return Ok(None) };
+    let log = AuditLog::open(path, settings.node_id.clone(), reloads)?;
+    Ok(Some(if settings.integrations.audit_chain { log.chained(path).map_err(ServeError::Integration)? } else { log }))
+}
+
+/// Keeps the node in its registry until it has left its cluster. Awaiting the result waits for its deregistration, if it
+/// has left.
+fn register(settings: &Settings, runtime: Arc<Runtime>) -> impl Future<Output = ()> + use<> {
+    let registration = Registry::of(settings).map(|registry| {
+        let runtime = runtime.clone();
+        tokio::spawn(async move {
+            tokio::select! {
+                () = registry.keep_registered() => {}
+                () = runtime.until_left() => registry.deregister().await,
+            }
+        })
+    });
+    async move { drop(OptionFuture::from(registration.filter(|_| runtime.has_left())).await) }
+}
+
+fn log_start(settings: &Settings, page: Page) {
+    let Settings { node_id, listen, advertise, client_memory, .. } = settings;
+    let scheme = if settings.tls.is_some() { "https" } else { "http" };
+    tracing::info!("{node_id} listens on {scheme}://{listen}, advertised as {advertise}");
+    tracing::info!("using up to {} MiB for clients (--client-memory)", client_memory >> 20);
+    if let Page::Omitted { remedy } = page {
+        tracing::warn!("this binary was built without the web UI; to get it, {remedy}");
+    }
+}
+
+/// Runs a node until SIGINT or SIGTERM, or until it has left its cluster, then shuts it down. Its reloadable files are
+/// added to `reloads`. It reports those of the explicitly `given` options that are not in effect.
+///
+/// # Errors
+/// [`ServeError`] if startup or shutdown failed.
+pub async fn serve(
+    mut settings: Settings,
+    build: Build,
+    given: Arc<Options>,
+    reloads: &Reloads,
+) -> Result<(), ServeError> {
+    let listen = settings.listen;
+    // Catch the signals first: a stop request may arrive right after the process starts.
+    let (mut interrupt, mut terminate) = (signal(SignalKind::interrupt())?, signal(SignalKind::terminate())?);
+    let supervisor = Arc::new(Supervisor::of_environment());
+    let tokens = watch_tokens(&settings, reloads)?;
+    let secret = settings.peer_secret_file.clone().map(Secret::watch).transpose()?;
+    let tls = settings.tls.clone().map(|files| Tls::watch_as(files, Some(&settings.advertise))).transpose()?;
+    secret.iter().for_each(|secret| reloads.add(secret.reader()));
+    tls.iter().for_each(|tls| reloads.add(tls.reader()));
+    let audit = open_audit_log(&settings, reloads)?;
+    let peer_tls = tls.as_ref().and_then(Tls::client);
+    let connections_max = descriptors::raise_limit().min(settings.memory_shares().connections);
+    let server = Server::bind(listen, connections_max, tls).await.map_err(not_bound(listen))?;
+    let second = match settings.kv_listen {
+        Some(address) => Some(server.beside(address).await.map_err(not_bound(address))?),
+        None => None,
+    };
+    let redis_listeners = bind_redis(&mut settings, &server)?;
+    let store = supervisor.keep_alive_during(open_store(&settings)).await?;
+    let operations = OperationLog::open(settings.node_id.clone(), store.clone())?;
+    let metrics = Arc::new(Metrics::new(build.commit, store.meters()));
+    let (watch, watched) = Watch::new();
+    let runtime = Runtime::start(&settings, secret, peer_tls.clone(), tokens.clone(), store, &metrics, watch.clone());
+    let runtime = runtime.inspect_err(|_| restart::if_corrupt())?;
+    Gatherer::start(&runtime, &metrics, &settings, watch, watched);
+    log_start(&settings, build.page);
+    let trust = Trust { tokens: tokens.clone(), tls: peer_tls };
+    let app = App::new(settings.clone(), build, runtime.clone(), operations.clone(), metrics.clone(), trust);
+    app.check_options(given.clone());
+    audit.iter().for_each(|log| app.audit_to(log.clone()));
+    let deregistered = register(&settings, runtime.clone());
+    let service =
+        Service::new(settings, runtime.clone(), metrics, app.memory(), operations.clone(), tokens, audit.clone());
+    let stop_redis = serve_redis(&service, redis_listeners);
+    tokio::spawn(app.clone().record_history());
+    let (stop, stopped) = watch::channel(false);
+    let routes = Routes::of(app.clone());
+    let (server, second) = (server.charging(app.memory()), second.map(|second| second.charging(app.memory())));
+    let serving = tokio::spawn(async move {
+        let beside = second.map(|second| second.run(routes.clone(), stopped.clone()));
+        tokio::join!(server.run(routes, stopped), OptionFuture::from(beside));
+    });
+    let monitoring = tokio::spawn(monitor::run(runtime.clone(), given));
+    supervisor.listens();
+    let reporting = {
+        let (supervisor, runtime) = (supervisor.clone(), runtime.clone());
+        tokio::spawn(async move { supervisor.report(runtime).await })
+    };
+    tokio::select! {
+        _ = interrupt.recv() => tracing::info!("stopping: received SIGINT"),
+        _ = terminate.recv() => tracing::info!("stopping: received SIGTERM"),
+        () = runtime.left() => tracing::info!("stopping: this node has left its cluster permanently"),
+    }
+    monitoring.abort();
+    reporting.abort();
+    supervisor.stops();
+    let end = Instant::now() + SHUTDOWN_TIMEOUT;
+    // Requests for strong keys that this node still accepts go to the next leader.
+    tokio::join!(runtime.transfer_leadership(), app.stop(DRAIN_TIMEOUT), stop_redis, deregistered);
+    audit.iter().for_each(AuditLog::record_hash);
+    let ended = runtime.stop().await;
+    operations.flush(LOG_FLUSH_TIMEOUT);
+    // Stop the server last: this closes peer connections, and the shutdown announcement had to be sent first.
+    let _ = stop.send(true);
+    let spans = OptionFuture::from(runtime.tracer.as_ref().map(|tracer| timeout(LOG_FLUSH_TIMEOUT, tracer.flush())));
+    let _ = tokio::join!(timeout_at(end, serving), timeout_at(end, spans));
+    ended?;
+    runtime.store().checkpoint()?;
+    tracing::info!("stopped");
+    Ok(())
+}

@@ -1,0 +1,104 @@
+//! Decoding of text in files and request bodies, in the encodings that editors and shells produce.
+
+use std::path::Path;
+use std::{fs, io};
+
+pub use quorate_client::encoding::{plain, without_mark};
+
+/// Bytes that cannot be decoded as text.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum NotTextError {
+    /// A line is in another encoding, or is binary.
+    #[error("line {line} is not UTF-8: save it as UTF-8")]
+    Encoding {
+        /// The line, from 1.
+        line: usize,
+    },
+    /// UTF-16 or UTF-32 without a byte-order mark.
+    #[error("it looks like UTF-16 without a byte-order mark: save it as UTF-8")]
+    Unmarked,
+}
+
+/// Reads a text file.
+///
+/// # Errors
+/// The operating system's error, or [`NotTextError`] as invalid data.
+pub fn read(path: &Path) -> io::Result<String> {
+    decode(&fs::read(path)?).map_err(|error| io::Error::new(io::ErrorKind::InvalidData, error))
+}
+
+/// Returns true if two hexadecimal digits follow each percent sign.
+pub(crate) fn is_percent_encoded(text: &str) -> bool {
+    let bytes = text.as_bytes();
+    bytes.iter().enumerate().all(|(index, byte)| {
+        let hex = |offset: usize| bytes.get(index + offset).is_some_and(u8::is_ascii_hexdigit);
+        *byte != b'%' || hex(1) && hex(2)
+    })
+}
+
+/// Decodes UTF-8, or UTF-16 with a byte-order mark. Strips the mark, and converts classic Mac OS line endings to `\n`.
+pub fn decode(bytes: &[u8]) -> Result<String, NotTextError> {
+    let plain = plain(bytes);
+    let text = utf8(&plain)?;
+    if text.contains('\0') {
+        return Err(NotTextError::Unmarked);
+    }
+    Ok(if text.contains('\n') { text.to_owned() } else { text.replace('\r', "\n") })
+}
+
+/// Validates bytes as UTF-8.
+pub(crate) fn utf8(bytes: &[u8]) -> Result<&str, NotTextError> {
+    std::str::from_utf8(bytes).map_err(|error| {
+        let before = &bytes[..error.valid_up_to()];
+        NotTextError::Encoding { line: before.iter().filter(|byte| **byte == b'\n').count() + 1 }
+    })
+}
+
+/// Returns true if the bytes look like UTF-16: they start with its mark, or with an ASCII character and a zero.
+pub fn is_utf16(bytes: &[u8]) -> bool {
+    matches!(bytes, [0xff, 0xfe, ..] | [0xfe, 0xff, ..])
+        || matches!(bytes, [first, second, ..] if (*first == 0) != (*second == 0))
+}
+
+#[cfg(test)]
+pub(crate) mod tests {
+    use super::*;
+
+    /// Encodes a text with a byte-order mark, as UTF-8 and as UTF-16 in both byte orders.
+    pub(crate) fn marked(text: &str) -> [Vec<u8>; 3] {
+        let units = |bytes: fn(u16) -> [u8; 2]| {
+            ['\u{feff}'].into_iter().chain(text.chars()).collect::<String>().encode_utf16().flat_map(bytes).collect()
+        };
+        [format!("\u{feff}{text}").into_bytes(), units(u16::to_le_bytes), units(u16::to_be_bytes)]
+    }
+
+    #[test]
+    fn a_byte_order_mark_selects_the_encoding_and_is_stripped() {
+        for text in ["", "a = 'ä'\r\n", "🎉"] {
+            for bytes in marked(text) {
+                assert_eq!(decode(&bytes).as_deref(), Ok(text), "{bytes:x?}");
+            }
+            assert_eq!(decode(text.as_bytes()).as_deref(), Ok(text));
+        }
+        assert_eq!(decode(b"a\rb\r").as_deref(), Ok("a\nb\n"));
+    }
+
+    #[test]
+    fn other_encodings_are_refused_and_named() {
+        for (bytes, expected) in [
+            (&b"one\ntwo \xe4\n"[..], NotTextError::Encoding { line: 2 }),
+            (b"\xff\xfea\0b", NotTextError::Encoding { line: 1 }),
+            (b"a\0b\0", NotTextError::Unmarked),
+            (b"\xff\xfe\0\0a\0\0\0", NotTextError::Unmarked),
+        ] {
+            assert_eq!(decode(bytes), Err(expected), "{bytes:x?}");
+        }
+    }
+
+    #[test]
+    fn bytes_that_only_begin_like_a_mark_stay_as_they_are() {
+        for bytes in [&b"\xff\xfe\x00\xd8"[..], b"\xff\xfea", b"\x89PNG", b""] {
+            assert_eq!(plain(bytes), bytes);
+        }
+    }
+}

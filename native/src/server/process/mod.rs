@@ -1,7 +1,0 @@
-//! The node as a process of the operating system: signals, reloading files, resource limits and scheduling.
-
-pub(crate) mod descriptors;
-pub(crate) mod memory;
-pub mod reload;
-pub mod signals;
-pub(crate) mod yielding;
