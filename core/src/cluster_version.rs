@@ -23,7 +23,7 @@ impl ClusterVersion {
     /// Strong keys are available, and the layout names their Raft group.
     pub const STRONG_KEYS: Self = Self(6);
     /// Contexts carry idempotency keys, and stores record what recovery from corruption needs.
-    pub const RECOVERY: Self = Self(7);
+    pub(crate) const RECOVERY: Self = Self(7);
     /// Strong keys expire lazily, transactions have a budget and a fingerprint, and revisions can skip ahead.
     pub const STRONG_BOUNDS: Self = Self(8);
     /// Nodes that require tokens from clients authenticate every peer.
@@ -33,17 +33,17 @@ impl ClusterVersion {
     /// Eventual keys can be counters, sets and maps, and their TTL can be changed.
     pub const CRDTS: Self = Self(11);
     /// Owners accept proposed writes, which need no read first.
-    pub const PROPOSALS: Self = Self(12);
+    pub(crate) const PROPOSALS: Self = Self(12);
     /// CRDTs have generations, so that expiry only hides values, and a TTL extension that an owner missed still counts.
-    pub const GENERATIONS: Self = Self(13);
+    pub(crate) const GENERATIONS: Self = Self(13);
     /// The layout can change the replication factor and the quorums.
-    pub const REPLICATION: Self = Self(14);
+    pub(crate) const REPLICATION: Self = Self(14);
     /// Stores keep an index of their keys, which sorted listings read.
     pub const KEY_INDEX: Self = Self(15);
     /// The layout can have several regions.
-    pub const REGIONS: Self = Self(16);
+    pub(crate) const REGIONS: Self = Self(16);
     /// The layout can enable the change feed, for which stores keep a log.
-    pub const FEED: Self = Self(17);
+    pub(crate) const FEED: Self = Self(17);
     /// On-disk stores can compress rows.
     pub const COMPRESSION: Self = Self(18);
     /// The highest version that this release supports.

@@ -14,7 +14,7 @@ use serde::{Deserialize, Serialize};
 use crate::cluster_version::ClusterVersion;
 use crate::id::{ClusterName, Key, Zone};
 use crate::limits;
-use crate::planted::{Planted, PlantedBug};
+use crate::planted::Planted;
 
 /// The replication factor and quorum sizes. They are cluster-wide: set at bootstrap, and changed through the layout.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
@@ -250,7 +250,7 @@ impl Strategies {
     ///
     /// # Errors
     /// Fails like [`Self::new`].
-    pub fn with(&self, prefix: &str, strategy: Strategy) -> Result<Self, ConfigError> {
+    pub(crate) fn with(&self, prefix: &str, strategy: Strategy) -> Result<Self, ConfigError> {
         let others = self.0.iter().filter(|(other, _)| *other != prefix);
         let others = others.map(|(other, strategy)| (other.clone(), *strategy));
         Self::new(others.chain([(String::from(prefix), strategy)]))
@@ -467,7 +467,7 @@ pub struct Config {
     pub speaks: ClusterVersion,
     /// A deliberately injected bug. Defaults to none.
     #[cfg(feature = "planted")]
-    pub planted: Option<PlantedBug>,
+    pub planted: Option<crate::planted::PlantedBug>,
 }
 
 impl Config {
@@ -482,20 +482,6 @@ impl Config {
     #[cfg(feature = "planted")]
     pub(crate) fn has_region_bug(&self, bug: crate::planted::RegionBug) -> bool {
         self.tags.keys().any(|tag| tag.starts_with("quorate.bug.") && *tag == bug.tag())
-    }
-
-    /// Returns `true` if this bug is planted.
-    #[cfg(feature = "planted")]
-    #[must_use]
-    pub fn has_bug(&self, bug: PlantedBug) -> bool {
-        self.planted == Some(bug)
-    }
-
-    /// Returns `false`: this build has no planted bugs.
-    #[cfg(not(feature = "planted"))]
-    #[must_use]
-    pub const fn has_bug(&self, _: PlantedBug) -> bool {
-        false
     }
 }
 

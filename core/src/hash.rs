@@ -80,7 +80,7 @@ pub struct Slice(u8);
 #[error("slice {found}: slices are numbered 0 to {}", SLICES - 1)]
 pub struct SliceError {
     /// The invalid number.
-    pub found: u8,
+    pub(crate) found: u8,
 }
 
 impl Slice {
@@ -141,27 +141,22 @@ impl StableHasher {
     }
 
     /// Hashes a byte.
-    pub fn u8(&mut self, number: u8) {
+    pub(crate) fn u8(&mut self, number: u8) {
         self.0 = (self.0 ^ u64::from(number)).wrapping_mul(Self::PRIME);
     }
 
     /// Hashes a `u16`.
-    pub fn u16(&mut self, number: u16) {
+    pub(crate) fn u16(&mut self, number: u16) {
         self.fixed(&number.to_be_bytes());
     }
 
     /// Hashes a `u32`.
-    pub fn u32(&mut self, number: u32) {
+    pub(crate) fn u32(&mut self, number: u32) {
         self.fixed(&number.to_be_bytes());
     }
 
     /// Hashes a `u64`.
     pub fn u64(&mut self, number: u64) {
-        self.fixed(&number.to_be_bytes());
-    }
-
-    /// Hashes a `u128`.
-    pub fn u128(&mut self, number: u128) {
         self.fixed(&number.to_be_bytes());
     }
 

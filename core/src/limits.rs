@@ -6,7 +6,7 @@ use core::time::Duration;
 /// Longest node id, zone and cluster name, in bytes.
 pub const NODE_ID_BYTES_MAX: usize = 64;
 /// Longest address, in bytes: a DNS name and a port.
-pub const ADDRESS_BYTES_MAX: usize = 260;
+pub(crate) const ADDRESS_BYTES_MAX: usize = 260;
 /// Longest key, in bytes of UTF-8.
 pub const KEY_BYTES_MAX: usize = 1_024;
 /// Largest value that any configuration may allow, in bytes.
@@ -23,7 +23,7 @@ pub const SIBLINGS_MAX: usize = 100;
 /// each read and write of the key, and delay the messages behind them.
 pub const SIBLING_BYTES_MAX: usize = 16 * 1_024 * 1_024;
 /// Most live versions in a decoded set. Repair may exceed [`SIBLINGS_MAX`], but no input may exceed this.
-pub const SIBLINGS_WIRE_MAX: usize = 30_000;
+pub(crate) const SIBLINGS_WIRE_MAX: usize = 30_000;
 /// Sibling count from which a key is reported: a client keeps writing without merging.
 pub const SIBLINGS_WARN: usize = 25;
 /// Most members of a set, or fields of a map. Concurrent additions may exceed it, and removals are always allowed.
@@ -47,33 +47,33 @@ pub const UNSTORED_KEYS_MAX: usize = 1_024;
 /// Most runs of a counter. Each new store can add one; beyond the limit, such a store rejects increments.
 pub const COUNTER_RUNS_MAX: usize = ACTORS_MAX;
 /// Most runs of a decoded counter. Concurrent increments may exceed [`COUNTER_RUNS_MAX`].
-pub const COUNTER_RUNS_WIRE_MAX: usize = 10_000;
+pub(crate) const COUNTER_RUNS_WIRE_MAX: usize = 10_000;
 /// The number of runs from which a store that has restarted resumes an old run, if it can, instead of adding one.
-pub const COUNTER_RUNS_GROWN: usize = 16;
+pub(crate) const COUNTER_RUNS_GROWN: usize = 16;
 /// Most versions that combined changes to one key write.
-pub const COMBINED_VERSIONS_MAX: usize = 1_024;
+pub(crate) const COMBINED_VERSIONS_MAX: usize = 1_024;
 /// Most bytes of sets and maps that are built for the responses to combined changes. The rest share the final value.
 pub(crate) const COMBINED_RENDERED_BYTES_MAX: usize = 1_024 * 1_024;
 /// Most idempotency keys of superseded versions that a store retains per key. The oldest are evicted first.
-pub const REQUESTS_REMEMBERED_MAX: usize = 128;
+pub(crate) const REQUESTS_REMEMBERED_MAX: usize = 128;
 /// Most idempotency keys of superseded versions in a decoded set.
-pub const REQUESTS_WIRE_MAX: usize = 10_000;
+pub(crate) const REQUESTS_WIRE_MAX: usize = 10_000;
 /// Most idempotency keys that a context carries. Each adds 43 characters to it.
-pub const CONTEXT_REQUESTS_MAX: usize = 3;
+pub(crate) const CONTEXT_REQUESTS_MAX: usize = 3;
 /// Greatest counter of a dot. It is unreachable in practice, so a larger one is malformed.
 pub const COUNTER_MAX: u64 = 1 << 62;
 /// Dots reserved durably at a time: after a crash at most this many counters of a slice are skipped.
 pub const DOT_LEASE: u64 = 10_000;
 /// Maximum lead over the wall clock of a timestamp that the hybrid logical clock adopts.
-pub const CLOCK_DRIFT_MAX: Duration = Duration::from_secs(60);
+pub(crate) const CLOCK_DRIFT_MAX: Duration = Duration::from_secs(60);
 /// Longest TTL, in seconds: ten years.
 pub const TTL_S_MAX: u64 = 315_360_000;
 /// The number of databases of a Redis port.
 pub const REDIS_DATABASES: u8 = 16;
 /// Members that a node compares its clock with at a time.
-pub const CLOCKS_POLLED: usize = 5;
+pub(crate) const CLOCKS_POLLED: usize = 5;
 /// Most horizons of a slice. There is more than one only after clocks were set back.
-pub const HORIZONS_MAX: usize = 4;
+pub(crate) const HORIZONS_MAX: usize = 4;
 /// Most dot ranges of one actor in one sibling set. Each crash can add one; beyond the limit the actor closes its
 /// oldest gap.
 pub const DOT_RANGES_PER_ACTOR_MAX: usize = 64;
@@ -83,19 +83,19 @@ pub const DOT_RANGES_GROWN: usize = 16;
 /// Most key prefixes with their own strategy.
 pub const STRATEGIES_MAX: usize = 64;
 /// Most tokens of one node, whatever its weight: about a hundred times the usual share.
-pub const TOKENS_PER_NODE_MAX: u32 = 16_384;
+pub(crate) const TOKENS_PER_NODE_MAX: u32 = 16_384;
 /// Most partitions of a ring.
-pub const PARTITIONS_MAX: u16 = 1_024;
+pub(crate) const PARTITIONS_MAX: u16 = 1_024;
 /// Greatest replication factor.
 pub const REPLICATION_MAX: u8 = 16;
 /// Most members a node remembers.
-pub const MEMBERS_MAX: usize = 10_000;
+pub(crate) const MEMBERS_MAX: usize = 10_000;
 /// Most layout versions that are active at once. Further changes wait.
-pub const LAYOUTS_ACTIVE_MAX: usize = 4;
+pub(crate) const LAYOUTS_ACTIVE_MAX: usize = 4;
 /// Most layout versions that a node retains, including those that only its own store still needs.
 pub const LAYOUTS_MAX: usize = 8;
 /// Most stores that are remembered as excluded.
-pub const EXCLUSIONS_MAX: usize = 1_000;
+pub(crate) const EXCLUSIONS_MAX: usize = 1_000;
 /// Most regions of a cluster.
 pub const REGIONS_MAX: usize = 3;
 /// Most anti-entropy turns of a slice from one comparison with the other regions to the next.
@@ -112,7 +112,7 @@ pub const TAG_BYTES_MAX: usize = 128;
 /// Most client requests in flight per shard. Further requests are rejected as overloaded.
 pub const REQUESTS_MAX: usize = 4_096;
 /// Most forwarded strong writes that a node remembers as rejected, and as proposed, to recognise duplicates.
-pub const STRONG_FORWARDED_MAX: usize = 16_384;
+pub(crate) const STRONG_FORWARDED_MAX: usize = 16_384;
 /// Most bytes of values that a shard holds for requests in flight, from clients and from replicas. At the limit, new
 /// requests are rejected as overloaded; reads already in flight may exceed it.
 pub const VALUE_BYTES_IN_FLIGHT_MAX: u64 = 64 * 1_024 * 1_024;
@@ -121,13 +121,13 @@ pub const KEY_WAITERS_MAX: usize = 256;
 /// Like [`KEY_WAITERS_MAX`], for changes, which are combined.
 pub const KEY_CHANGES_MAX: usize = 2_048;
 /// Most times that a request is forwarded before it is rejected. A stable cluster needs one hop.
-pub const HOPS_MAX: u8 = 3;
+pub(crate) const HOPS_MAX: u8 = 3;
 /// Most fallback nodes that a request tries, in turn, for each unreachable owner.
-pub const FALLBACKS_PER_OWNER_MAX: usize = 3;
+pub(crate) const FALLBACKS_PER_OWNER_MAX: usize = 3;
 /// Most hint handoffs in flight per shard.
-pub const HAND_OFFS_MAX: u32 = 64;
+pub(crate) const HAND_OFFS_MAX: u32 = 64;
 /// Most bytes of hints in flight (a single hint may exceed it).
-pub const HAND_OFF_BYTES_MAX: u32 = 1_024 * 1_024;
+pub(crate) const HAND_OFF_BYTES_MAX: u32 = 1_024 * 1_024;
 /// Most objects that a shard's background jobs push at a time, and most that it awaits from other nodes.
 pub(crate) const PUSHES_MAX: usize = 4_096;
 /// The size of a shard's pushes in flight at which it starts no further one.
@@ -140,54 +140,54 @@ pub(crate) const INVENTORIES_MAX: usize = 32;
 pub(crate) const SEED_REPORTS_MAX: usize = 256;
 /// Most forwarded writes that a shard remembers in order to deduplicate retries. While this many may still be retried,
 /// further ones are rejected as overloaded.
-pub const FORWARDS_MAX: usize = 65_536;
+pub(crate) const FORWARDS_MAX: usize = 65_536;
 /// Most bytes of cached responses to forwarded writes. The oldest are evicted first; a retry of an evicted one gets no
 /// response.
-pub const FORWARD_REPLY_BYTES_MAX: usize = 16 * 1_024 * 1_024;
+pub(crate) const FORWARD_REPLY_BYTES_MAX: usize = 16 * 1_024 * 1_024;
 /// Objects in one page of a transfer: the receiver merges and writes them in one step.
-pub const PAGE_ROWS_MAX: u32 = 128;
+pub(crate) const PAGE_ROWS_MAX: u32 = 128;
 /// Bytes of objects in one page of a transfer (a single object may exceed it).
 pub const PAGE_BYTES_MAX: u32 = 1_024 * 1_024;
 /// Most arcs of one slice in one message: far more than a slice has.
-pub const ARCS_MAX: usize = 65_536;
+pub(crate) const ARCS_MAX: usize = 65_536;
 /// Most deleted keys of a slice that one tombstone scan processes.
-pub const TOMBSTONES_PER_SCAN: u32 = 500;
+pub(crate) const TOMBSTONES_PER_SCAN: u32 = 500;
 /// Rows of a slice that an owner reads for one request before the GC watermark is raised. Each part of the slice is
 /// read whole.
-pub const SURVEY_ROWS: u32 = 1_024;
+pub(crate) const SURVEY_ROWS: u32 = 1_024;
 /// Most rows that one step of background work reads, so that requests are delayed by only a few milliseconds on a slow
 /// disk.
 pub const STEP_ROWS_MAX: u32 = 256;
 /// Rows that one step of background work reads and then writes or removes.
-pub const STEP_WRITES_MAX: u32 = 100;
+pub(crate) const STEP_WRITES_MAX: u32 = 100;
 /// Most anti-entropy exchanges in progress per shard, with at most one per peer.
-pub const ANTI_ENTROPY_EXCHANGES_MAX: usize = 8;
+pub(crate) const ANTI_ENTROPY_EXCHANGES_MAX: usize = 8;
 /// Most Merkle tree nodes, and most entry listings, in one anti-entropy request.
-pub const ANTI_ENTROPY_NODES_MAX: usize = 64;
+pub(crate) const ANTI_ENTROPY_NODES_MAX: usize = 64;
 /// Most leaf entries in one anti-entropy request, and most entries examined for its response.
 pub const ANTI_ENTROPY_ENTRIES_MAX: u32 = 1_024;
 /// Most differing keys in one anti-entropy round. The search continues once these are repaired.
-pub const ANTI_ENTROPY_KEYS_MAX: usize = 1_024;
+pub(crate) const ANTI_ENTROPY_KEYS_MAX: usize = 1_024;
 /// Most rows summed at once for a leaf that an arc boundary splits. A larger leaf is listed instead.
-pub const CUT_LEAF_ROWS_MAX: u32 = 512;
+pub(crate) const CUT_LEAF_ROWS_MAX: u32 = 512;
 /// Most bytes of rows summed at once for such a leaf.
-pub const CUT_LEAF_BYTES_MAX: u32 = 2 * 1_024 * 1_024;
+pub(crate) const CUT_LEAF_BYTES_MAX: u32 = 2 * 1_024 * 1_024;
 /// Most partial leaves per slice whose sums are cached.
-pub const CUT_LEAVES_MAX: usize = 4_096;
+pub(crate) const CUT_LEAVES_MAX: usize = 4_096;
 /// Most corrupt objects that a shard repairs from their other owners at a time.
-pub const CORRUPTION_REPAIRS_MAX: usize = 64;
+pub(crate) const CORRUPTION_REPAIRS_MAX: usize = 64;
 /// Most key listings in flight per shard; further ones are rejected as overloaded. Each holds a page from every owner.
 pub const LISTINGS_MAX: usize = 16;
 /// Most sorted listings in flight per node; further ones wait. Each may have a page in flight for every slice.
 pub const SORTED_LISTINGS_MAX: usize = 8;
 /// Most keys that an owner returns for one index scan of a slice.
-pub const INDEX_RUN_ROWS_MAX: u32 = 64;
+pub(crate) const INDEX_RUN_ROWS_MAX: u32 = 64;
 /// Most bytes of those keys (a single key may exceed it).
-pub const INDEX_RUN_BYTES_MAX: u32 = 16 * 1_024;
+pub(crate) const INDEX_RUN_BYTES_MAX: u32 = 16 * 1_024;
 /// Most keys with a prefix that an owner looks up in its index of a slice. With more, it scans the slice.
-pub const NARROW_PREFIX_ROWS_MAX: u32 = 256;
+pub(crate) const NARROW_PREFIX_ROWS_MAX: u32 = 256;
 /// Most parts of a slice, each with different owners, in one list request. The page ends after this many.
-pub const LIST_PARTS_MAX: usize = 256;
+pub(crate) const LIST_PARTS_MAX: usize = 256;
 /// Most rows that one owner reads for one list response to a client (a single page may exceed it).
 pub const LIST_ROWS_MAX: u32 = 10_000;
 /// Most bytes that one owner reads for one list response (a single page may exceed it).
@@ -195,7 +195,7 @@ pub const LIST_BYTES_MAX: u32 = 8 * 1_024 * 1_024;
 /// The time after which a list response fetches no further page.
 pub const LIST_TIME_MAX: Duration = Duration::from_millis(250);
 /// The same for a sorted listing, which needs three round trips for a full response.
-pub const SORTED_TIME_MAX: Duration = Duration::from_secs(1);
+pub(crate) const SORTED_TIME_MAX: Duration = Duration::from_secs(1);
 /// Longest retention of the change feed, in seconds: a year.
 pub const FEED_RETENTION_S_MAX: u64 = 31_536_000;
 /// Size of a store's change log above which its oldest rows are trimmed.
@@ -226,23 +226,23 @@ pub const TRANSACTION_RETURNED_BYTES_MAX: usize = 4 * 1_024 * 1_024;
 /// Most keys of one program, most keys that it watches, and most keys of one read of several strong keys.
 pub const PROGRAM_KEYS_MAX: usize = 1_000;
 /// Most programs that are evaluated together, and so share a log entry.
-pub const EVALUATION_PROGRAMS_MAX: usize = 256;
+pub(crate) const EVALUATION_PROGRAMS_MAX: usize = 256;
 /// Most bytes of values and effects that a leader holds for evaluations. It starts no further one above half of this.
-pub const EVALUATION_BYTES_MAX: usize = 64 * 1_024 * 1_024;
+pub(crate) const EVALUATION_BYTES_MAX: usize = 64 * 1_024 * 1_024;
 /// The bytes read and written after which one step applies no further entry of the log.
-pub const STRONG_STEP_BYTES: usize = 2 * 1_024 * 1_024;
+pub(crate) const STRONG_STEP_BYTES: usize = 2 * 1_024 * 1_024;
 /// Most bytes of large values that are recorded for retries of transactions.
 pub const STRONG_RESULTS_BYTES_MAX: u64 = 64 * 1_024 * 1_024;
 /// Most expired strong keys that one command removes.
-pub const STRONG_EXPIRED_MAX: u32 = 128;
+pub(crate) const STRONG_EXPIRED_MAX: u32 = 128;
 /// Bytes of values after which a command removes no further expired key.
-pub const STRONG_EXPIRED_BYTES_MAX: usize = 1_024 * 1_024;
+pub(crate) const STRONG_EXPIRED_BYTES_MAX: usize = 1_024 * 1_024;
 /// Most old revisions, and most old idempotency keys of transactions, that are removed at once.
-pub const STRONG_DROPPED_MAX: u32 = 128;
+pub(crate) const STRONG_DROPPED_MAX: u32 = 128;
 /// Most idempotency keys of transactions that a voter caches, to find the old ones without reading from storage.
-pub const STRONG_IDEMPOTENCY_CACHE_MAX: usize = 2_048;
+pub(crate) const STRONG_IDEMPOTENCY_CACHE_MAX: usize = 2_048;
 /// Changes to strong keys between two compactions. It is less than one compaction removes, so that a backlog shrinks.
-pub const STRONG_COMPACTION_INTERVAL: u64 = 64;
+pub(crate) const STRONG_COMPACTION_INTERVAL: u64 = 64;
 /// Raft log entries that are kept for inspection even though every member has them.
 pub const STRONG_SHOWN_MAX: u64 = 10;
 /// Most changes that the history of the strong keys retains, regardless of their age.
@@ -250,29 +250,31 @@ pub const STRONG_HISTORY_MAX: u64 = 1_000_000;
 /// Most bytes of keys and replaced values that the history retains.
 pub const STRONG_HISTORY_BYTES_MAX: u64 = 256 * 1_024 * 1_024;
 /// The retentions of the history of the strong keys that may be configured.
-pub const STRONG_HISTORY_RETENTIONS: RangeInclusive<Duration> = Duration::from_secs(1)..=Duration::from_hours(168);
+pub(crate) const STRONG_HISTORY_RETENTIONS: RangeInclusive<Duration> =
+    Duration::from_secs(1)..=Duration::from_hours(168);
 /// The heartbeat intervals of Raft that may be configured.
-pub const RAFT_HEARTBEAT_INTERVALS: RangeInclusive<Duration> = Duration::from_millis(10)..=Duration::from_secs(5);
+pub(crate) const RAFT_HEARTBEAT_INTERVALS: RangeInclusive<Duration> =
+    Duration::from_millis(10)..=Duration::from_secs(5);
 /// Longest election timeout of Raft. A recovery from quorum loss must outwait an election within its own timeout.
-pub const RAFT_ELECTION_TIMEOUT_MAX: Duration = Duration::from_secs(10);
+pub(crate) const RAFT_ELECTION_TIMEOUT_MAX: Duration = Duration::from_secs(10);
 /// The sizes of the Raft log that may be configured, in bytes. The log is held in memory.
-pub const RAFT_LOG_SIZES: RangeInclusive<usize> = 1 << 20..=1 << 30;
+pub(crate) const RAFT_LOG_SIZES: RangeInclusive<usize> = 1 << 20..=1 << 30;
 /// Bytes of unapplied Raft entries on a leader above which puts wait. Other transactions wait above 1.5 times this.
-pub const STRONG_UNAPPLIED_BYTES_MAX: usize = 8 * 1_024 * 1_024;
+pub(crate) const STRONG_UNAPPLIED_BYTES_MAX: usize = 8 * 1_024 * 1_024;
 /// Bytes of one page of a snapshot of the strong keys (two rows may exceed it).
-pub const SNAPSHOT_PAGE_BYTES_MAX: usize = 512 * 1_024;
+pub(crate) const SNAPSHOT_PAGE_BYTES_MAX: usize = 512 * 1_024;
 /// Most bytes of changes that a snapshot in progress buffers. Beyond that, it restarts.
-pub const SNAPSHOT_BUFFER_BYTES_MAX: usize = 32 * 1_024 * 1_024;
+pub(crate) const SNAPSHOT_BUFFER_BYTES_MAX: usize = 32 * 1_024 * 1_024;
 /// Longest timeout that a client may request.
 pub const TIMEOUT_MAX: Duration = Duration::from_secs(60);
 /// The time for which a node serves forwarded requests after it has announced its shutdown.
 pub const SHUTDOWN_DRAIN_MAX: Duration = Duration::from_millis(200);
 /// Age up to which a proposed write may still be widened to replace more versions.
-pub const PROPOSAL_AGE_MAX: Duration = Duration::from_secs(10);
+pub(crate) const PROPOSAL_AGE_MAX: Duration = Duration::from_secs(10);
 /// Longest name of a user event or query, in bytes.
 pub const EVENT_NAME_BYTES_MAX: usize = 128;
 /// Most control-plane outputs that wait for the disk. Beyond that, the oldest messages are dropped.
-pub const OUTPUTS_HELD_MAX: usize = 4_096;
+pub(crate) const OUTPUTS_HELD_MAX: usize = 4_096;
 /// Largest payload of an event, query or reply, in bytes.
 pub const EVENT_BYTES_MAX: usize = 8 * 1_024;
 /// Events that a node retains, for anti-entropy and deduplication.
@@ -280,19 +282,19 @@ pub const EVENTS_REMEMBERED: usize = 512;
 /// Most events of its own that a node is still gossiping. Further ones are rejected.
 pub const EVENTS_UNSENT_MAX: usize = 256;
 /// Events in one message.
-pub const EVENTS_PER_MESSAGE_MAX: usize = 64;
+pub(crate) const EVENTS_PER_MESSAGE_MAX: usize = 64;
 /// Most bytes of events in one gossip message (a single event may exceed it).
-pub const EVENTS_GOSSIP_BYTES_MAX: usize = 8 * 1_024;
+pub(crate) const EVENTS_GOSSIP_BYTES_MAX: usize = 8 * 1_024;
 /// Most bytes of events in one anti-entropy message.
-pub const EVENTS_LATE_BYTES_MAX: usize = 64 * 1_024;
+pub(crate) const EVENTS_LATE_BYTES_MAX: usize = 64 * 1_024;
 /// Most bytes of events that one anti-entropy step sends. The next round picks up the rest.
-pub const EVENTS_COMPARED_BYTES_MAX: usize = 1_024 * 1_024;
+pub(crate) const EVENTS_COMPARED_BYTES_MAX: usize = 1_024 * 1_024;
 /// Most outgoing queries in flight per node. A receiver tracks the same number per sender.
 pub const OUTGOING_QUERIES_MAX: usize = 16;
 /// Most incoming queries that a node tracks. At the limit, further ones are ignored.
-pub const INCOMING_QUERIES_MAX: usize = 256;
+pub(crate) const INCOMING_QUERIES_MAX: usize = 256;
 /// Most members to which one query is sent at once.
-pub const QUERIES_SENT_AT_ONCE: usize = 64;
+pub(crate) const QUERIES_SENT_AT_ONCE: usize = 64;
 
 const _: () = assert!(STRONG_COMPACTION_INTERVAL < STRONG_DROPPED_MAX as u64);
 const _: () = assert!(EVENTS_UNSENT_MAX < EVENTS_REMEMBERED);

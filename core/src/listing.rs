@@ -14,8 +14,9 @@ use alloc::vec::Vec;
 use core::time::Duration;
 
 pub use self::range::{KeyRange, key_cursor_text, parse_key_cursor};
+pub(crate) use self::request::ReadBudget;
 pub use self::request::SortedRequest;
-pub use self::request::{ReadBudget, Scope, Target};
+pub use self::request::{Scope, Target};
 pub use self::sorted::SortedWalk;
 use crate::causality::SiblingSet;
 use crate::hash::{Position, Slice};

@@ -8,7 +8,8 @@ use alloc::vec::Vec;
 
 use serde::{Deserialize, Serialize};
 
-pub use self::tombstone_gc::{ArcDigest, SealedStore, TombstoneGcMessage};
+pub(crate) use self::tombstone_gc::ArcDigest;
+pub use self::tombstone_gc::{SealedStore, TombstoneGcMessage};
 use crate::broadcast::{BroadcastMessage, QueryId};
 use crate::causality::{Content, Dot, GcWatermark, SiblingSet};
 use crate::change::Changed;
@@ -36,7 +37,8 @@ pub use anti_entropy::{
 pub(crate) use feed::FeedMessage;
 pub use lane::Lane;
 pub(crate) use listing::IndexRun;
-pub use listing::{ListFilter, ListMessage, ListPart, ListResponse, Listed};
+pub(crate) use listing::Listed;
+pub use listing::{ListFilter, ListMessage, ListPart, ListResponse};
 pub use strong::{SnapshotPage, StrongMessage, StrongReplicaState};
 
 /// The layout of a flow control message. No cluster has its version, so releases without flow control respond with
@@ -158,13 +160,13 @@ pub struct JoinRequest {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct JoinResponse {
     /// The cluster's identity.
-    pub cluster: ClusterId,
+    pub(crate) cluster: ClusterId,
     /// The secret that authenticates contexts.
-    pub secret: [u8; 32],
+    pub(crate) secret: [u8; 32],
     /// All members known to the sender.
-    pub members: Vec<Member>,
+    pub(crate) members: Vec<Member>,
     /// The layout state. The new member is added to the layout afterwards.
-    pub layout: LayoutGossip,
+    pub(crate) layout: LayoutGossip,
 }
 
 /// A message between the shards that hold one slice on different nodes.
@@ -333,15 +335,15 @@ pub enum ShardMessage {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TransferPage {
     /// Objects in ring order. If the page is `damaged`, a corrupt key may follow, with an empty set.
-    pub objects: Vec<(Key, SiblingSet)>,
+    pub(crate) objects: Vec<(Key, SiblingSet)>,
     /// The cursor for the next page, or `None` at the end.
-    pub next: Option<(Position, Key)>,
+    pub(crate) next: Option<(Position, Key)>,
     /// The sender's GC watermark. A version below it that is not live in this page is superseded.
-    pub floor: GcWatermark,
+    pub(crate) floor: GcWatermark,
     /// Set if the sender omitted objects that it currently cannot read, so that the transfer is incomplete.
-    pub damaged: bool,
+    pub(crate) damaged: bool,
     /// Set if the sender holds everything that it owns. Otherwise a missing key is unknown rather than absent.
-    pub synced: bool,
+    pub(crate) synced: bool,
 }
 
 /// A replica's response to a successful request.
@@ -506,7 +508,7 @@ impl Message {
 
     /// Returns `true` if the message belongs on the lane that bulk data cannot delay.
     #[must_use]
-    pub const fn is_urgent(&self) -> bool {
+    pub(crate) const fn is_urgent(&self) -> bool {
         // User traffic must not delay failure detection.
         matches!(self, Self::Node(message) if !matches!(message, NodeMessage::Broadcast(_)))
     }

@@ -32,13 +32,13 @@ impl Availability {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct AvailabilityRange {
     /// Its positions, all within one slice.
-    pub span: PositionRange,
+    pub(crate) span: PositionRange,
     /// The availability for reads.
-    pub reads: Availability,
+    pub(crate) reads: Availability,
     /// The availability for writes without a context, which read before they write.
-    pub writes: Availability,
+    pub(crate) writes: Availability,
     /// The first live owner, preferably a synced one. Only this node counts the keys, so that none is counted twice.
-    pub counted_by: Option<NodeId>,
+    pub(crate) counted_by: Option<NodeId>,
 }
 
 /// The availability of the whole ring, in position order. Empty while all owners are up and no rebalancing is in
@@ -57,7 +57,7 @@ pub struct ByAvailability {
 
 impl ByAvailability {
     /// Adds an amount with the given read and write availability.
-    pub const fn add(&mut self, (reads, writes): (Availability, Availability), amount: u128) {
+    pub(crate) const fn add(&mut self, (reads, writes): (Availability, Availability), amount: u128) {
         self.reads[reads as usize] += amount;
         self.writes[writes as usize] += amount;
     }
@@ -118,12 +118,6 @@ impl Outage {
         Self(stretches)
     }
 
-    /// Returns all ranges, in position order.
-    #[must_use]
-    pub fn stretches(&self) -> &[AvailabilityRange] {
-        &self.0
-    }
-
     /// Returns the range that contains a position, or `None` if there is no outage.
     #[must_use]
     pub fn at(&self, at: Position) -> Option<&AvailabilityRange> {
@@ -132,7 +126,7 @@ impl Outage {
 
     /// Returns the ranges of a slice.
     #[must_use]
-    pub fn of_slice(&self, slice: Slice) -> &[AvailabilityRange] {
+    pub(crate) fn of_slice(&self, slice: Slice) -> &[AvailabilityRange] {
         let begin = self.0.partition_point(|stretch| stretch.span.last < slice.first());
         let end = self.0.partition_point(|stretch| stretch.span.first <= slice.last());
         &self.0[begin..end]

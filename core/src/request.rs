@@ -106,7 +106,7 @@ impl Request {
 
     /// Returns the idempotency key, if any.
     #[must_use]
-    pub const fn request_key(&self) -> Option<RequestKey> {
+    pub(crate) const fn request_key(&self) -> Option<RequestKey> {
         match &self.operation {
             Operation::Write { request_key, .. } | Operation::Change { request_key, .. } => *request_key,
             Operation::Get => None,
@@ -130,7 +130,7 @@ impl Request {
 
     /// Returns the size of the written value or of the change in bytes, or 0 if there is none.
     #[must_use]
-    pub fn value_bytes(&self) -> u64 {
+    pub(crate) fn value_bytes(&self) -> u64 {
         let bytes = self.value().map_or_else(|| self.change().map_or(0, Change::bytes), |value| value.bytes.len());
         u64::try_from(bytes).unwrap_or(u64::MAX)
     }
@@ -146,7 +146,7 @@ impl Request {
 
     /// Returns the expiry time of the written value, once it has been set.
     #[must_use]
-    pub const fn expires_at(&self) -> Option<WallTime> {
+    pub(crate) const fn expires_at(&self) -> Option<WallTime> {
         match &self.operation {
             Operation::Write { value, .. } => value.expires_at(),
             Operation::Change { change: Change { expiry: Expiry::At(at), .. }, .. } => Some(*at),
@@ -177,12 +177,7 @@ impl Request {
     ///
     /// # Errors
     /// Returns a [`RequestError`] of a kind that changes no state.
-    pub fn validate(&self, replicas: u8, value_bytes_max: usize) -> Result<(), RequestError> {
-        self.validate_within(replicas, replicas, value_bytes_max)
-    }
-
-    /// Like [`Self::validate`], with a separate bound for the primary quorum.
-    pub(crate) fn validate_within(&self, votes: u8, primaries: u8, value_bytes_max: usize) -> Result<(), RequestError> {
+    pub(crate) fn validate(&self, votes: u8, primaries: u8, value_bytes_max: usize) -> Result<(), RequestError> {
         let write = self.kind() != OperationKind::Get;
         let check = |parameter: &str, given: u8, replicas: u8| {
             if given == 0 || given > replicas {
@@ -264,13 +259,13 @@ mod tests {
             (None, Some(u64::MAX), None),
         ] {
             let mut request = Request { ttl_s, ttl_ms, ..Request::write(key.clone(), Some(Value::json("1")), None) };
-            assert_eq!(request.validate(3, 100).is_ok(), expected_ms.is_some(), "{ttl_s:?}, {ttl_ms:?}");
+            assert_eq!(request.validate(3, 3, 100).is_ok(), expected_ms.is_some(), "{ttl_s:?}, {ttl_ms:?}");
             if let Some(expected_ms) = expected_ms {
                 request.set_expiry(WallTime(7));
                 assert_eq!((request.expires_at(), request.ttl()), (Some(WallTime(7 + expected_ms)), None));
             }
         }
         let delete = Request { ttl_ms: Some(1), ..Request::write(key, None, None) };
-        assert!(matches!(delete.validate(3, 100), Err(RequestError::InvalidTtl { .. })));
+        assert!(matches!(delete.validate(3, 3, 100), Err(RequestError::InvalidTtl { .. })));
     }
 }

@@ -21,56 +21,63 @@ impl<K, V> Default for SortedMap<K, V> {
 }
 
 impl<K, V> SortedMap<K, V> {
+    /// Creates an empty collection.
     pub const fn new() -> Self {
         Self(Vec::new())
     }
 
+    /// Returns the number of entries.
     pub const fn len(&self) -> usize {
         self.0.len()
     }
 
+    /// Returns `true` if there are no entries.
     pub const fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
 
-    pub fn clear(&mut self) {
+    pub(crate) fn clear(&mut self) {
         self.0.clear();
     }
 
+    /// Iterates in ascending order.
     pub fn iter(&self) -> Iter<'_, K, V> {
         self.0.iter().map(|(key, value)| (key, value))
     }
 
+    /// Iterates in ascending order, with mutable values.
     pub fn iter_mut(&mut self) -> IterMut<'_, K, V> {
         self.0.iter_mut().map(|(key, value)| (&*key, value))
     }
 
-    pub fn keys(&self) -> impl DoubleEndedIterator<Item = &K> + ExactSizeIterator + Clone {
+    pub(crate) fn keys(&self) -> impl DoubleEndedIterator<Item = &K> + ExactSizeIterator + Clone {
         self.0.iter().map(|(key, _)| key)
     }
 
+    /// Returns the values, in the order of their keys.
     pub fn values(&self) -> impl DoubleEndedIterator<Item = &V> + ExactSizeIterator + Clone {
         self.0.iter().map(|(_, value)| value)
     }
 
+    /// Returns the values mutably, in the order of their keys.
     pub fn values_mut(&mut self) -> impl DoubleEndedIterator<Item = &mut V> {
         self.0.iter_mut().map(|(_, value)| value)
     }
 
-    pub fn into_keys(self) -> impl DoubleEndedIterator<Item = K> {
+    pub(crate) fn into_keys(self) -> impl DoubleEndedIterator<Item = K> {
         self.0.into_iter().map(|(key, _)| key)
     }
 
-    pub fn retain(&mut self, mut keeps: impl FnMut(&K, &mut V) -> bool) {
+    pub(crate) fn retain(&mut self, mut keeps: impl FnMut(&K, &mut V) -> bool) {
         self.0.retain_mut(|(key, value)| keeps(key, value));
     }
 
     /// Removes and yields the entries that match the predicate.
-    pub fn extract_if(&mut self, mut predicate: impl FnMut(&K, &mut V) -> bool) -> impl Iterator<Item = (K, V)> {
+    pub(crate) fn extract_if(&mut self, mut predicate: impl FnMut(&K, &mut V) -> bool) -> impl Iterator<Item = (K, V)> {
         self.0.extract_if(.., move |(key, value)| predicate(key, value))
     }
 
-    pub fn pop_first(&mut self) -> Option<(K, V)> {
+    pub(crate) fn pop_first(&mut self) -> Option<(K, V)> {
         if self.is_empty() { None } else { Some(self.0.remove(0)) }
     }
 }
@@ -84,6 +91,7 @@ impl<K: Ord, V> SortedMap<K, V> {
         self.0.binary_search_by(|(other, _)| other.borrow().cmp(key))
     }
 
+    /// Returns `true` if the key is present.
     pub fn contains_key<Q: Ord + ?Sized>(&self, key: &Q) -> bool
     where
         K: Borrow<Q>,
@@ -91,6 +99,7 @@ impl<K: Ord, V> SortedMap<K, V> {
         self.find(key).is_ok()
     }
 
+    /// Returns a key's value.
     pub fn get<Q: Ord + ?Sized>(&self, key: &Q) -> Option<&V>
     where
         K: Borrow<Q>,
@@ -98,6 +107,7 @@ impl<K: Ord, V> SortedMap<K, V> {
         self.find(key).ok().map(|at| &self.0[at].1)
     }
 
+    /// Returns a key's value mutably.
     pub fn get_mut<Q: Ord + ?Sized>(&mut self, key: &Q) -> Option<&mut V>
     where
         K: Borrow<Q>,
@@ -138,6 +148,7 @@ pub struct Entry<'a, K, V> {
 }
 
 impl<'a, K, V> Entry<'a, K, V> {
+    /// Returns the value, after inserting the result of `make` if there is none.
     pub fn or_insert_with(self, make: impl FnOnce() -> V) -> &'a mut V {
         let at = self.at.unwrap_or_else(|at| {
             self.map.0.insert(at, (self.key, make()));
@@ -146,10 +157,12 @@ impl<'a, K, V> Entry<'a, K, V> {
         &mut self.map.0[at].1
     }
 
+    /// Returns the value, after inserting this one if there is none.
     pub fn or_insert(self, value: V) -> &'a mut V {
         self.or_insert_with(|| value)
     }
 
+    /// Returns the value, after inserting the default if there is none.
     pub fn or_default(self) -> &'a mut V
     where
         V: Default,
@@ -239,32 +252,37 @@ impl<T> Default for SortedSet<T> {
 }
 
 impl<T> SortedSet<T> {
+    /// Creates an empty collection.
     pub const fn new() -> Self {
         Self(Vec::new())
     }
 
+    /// Returns the number of entries.
     pub const fn len(&self) -> usize {
         self.0.len()
     }
 
+    /// Returns `true` if there are no entries.
     pub const fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
 
-    pub fn clear(&mut self) {
+    pub(crate) fn clear(&mut self) {
         self.0.clear();
     }
 
+    /// Iterates in ascending order.
     pub fn iter(&self) -> slice::Iter<'_, T> {
         self.0.iter()
     }
 
-    pub fn pop_first(&mut self) -> Option<T> {
+    pub(crate) fn pop_first(&mut self) -> Option<T> {
         if self.is_empty() { None } else { Some(self.0.remove(0)) }
     }
 }
 
 impl<T: Ord> SortedSet<T> {
+    /// Returns `true` if the item is present.
     pub fn contains<Q: Ord + ?Sized>(&self, item: &Q) -> bool
     where
         T: Borrow<Q>,
@@ -294,7 +312,7 @@ impl<T: Ord> SortedSet<T> {
     }
 
     /// Returns the items that are in exactly one of the two sets.
-    pub fn symmetric_difference<'a>(&'a self, other: &'a Self) -> impl Iterator<Item = &'a T> {
+    pub(crate) fn symmetric_difference<'a>(&'a self, other: &'a Self) -> impl Iterator<Item = &'a T> {
         let only_here = self.iter().filter(|item| !other.contains(*item));
         only_here.chain(other.iter().filter(|item| !self.contains(*item)))
     }

@@ -126,7 +126,7 @@ impl Batch {
 
     /// Sets or removes an index row. It can be derived from an object of the same batch, so it does not set
     /// `is_promise`.
-    pub fn index(&mut self, key: impl Into<Bytes>, row: Option<Bytes>) {
+    pub(crate) fn index(&mut self, key: impl Into<Bytes>, row: Option<Bytes>) {
         self.set(Space::Meta, key, row);
     }
 
@@ -334,12 +334,6 @@ impl MemoryStore {
     #[must_use]
     pub fn len(&self, space: Space) -> usize {
         self.space(space).len()
-    }
-
-    /// Returns `true` if the store has no rows.
-    #[must_use]
-    pub fn is_empty(&self) -> bool {
-        self.spaces.iter().all(BTreeMap::is_empty)
     }
 
     /// Adds every row to a state hash.

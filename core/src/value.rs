@@ -52,7 +52,7 @@ pub struct ContentType(SmolStr);
 #[error("a content type must be 1 to {} bytes long, this one has {length}", limits::CONTENT_TYPE_BYTES_MAX)]
 pub struct ContentTypeError {
     /// The length in bytes.
-    pub length: usize,
+    pub(crate) length: usize,
 }
 
 impl ContentType {

@@ -24,5 +24,5 @@ pub mod model;
 pub mod platform;
 pub mod playground;
 pub mod render;
-pub mod text;
+mod text;
 pub mod views;

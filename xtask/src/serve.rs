@@ -21,7 +21,7 @@ use crate::support::workspace::Workspace;
 
 /// As in `Trunk.toml`.
 const WATCHED: [&str; 8] =
-    ["index.html", "Cargo.toml", "core", "wasm", "web", "docs", "native/client", "native/collection"];
+    ["index.html", "Cargo.toml", "core", "wasm", "web", "docs", "native/api", "native/collection"];
 const WATCH_INTERVAL: Duration = Duration::from_millis(500);
 
 #[derive(Args)]

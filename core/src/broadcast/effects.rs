@@ -11,11 +11,11 @@ use crate::id::{EventName, NodeId};
 
 /// The outputs of a call. The caller drains them before the next call, or reuses the value to collect several calls.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Effects {
+pub(crate) struct Effects {
     /// Messages to send, in order. The network may drop, duplicate and reorder them.
-    pub sends: Vec<(NodeId, BroadcastMessage)>,
+    pub(crate) sends: Vec<(NodeId, BroadcastMessage)>,
     /// Notifications for the application, in order.
-    pub heard: Vec<Notification>,
+    pub(crate) heard: Vec<Notification>,
 }
 
 /// A notification for the application.

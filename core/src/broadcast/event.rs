@@ -85,9 +85,9 @@ pub(super) struct Log {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Summary {
     /// The number of events.
-    pub count: u16,
+    pub(crate) count: u16,
     /// The sum of the hashes of their timestamps.
-    pub sum: u64,
+    pub(crate) sum: u64,
 }
 
 impl Log {

@@ -18,13 +18,13 @@ pub struct QueryId(pub u64);
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Query {
     /// The query id.
-    pub id: QueryId,
+    pub(crate) id: QueryId,
     /// The query name.
-    pub name: EventName,
+    pub(crate) name: EventName,
     /// The payload, at most [`limits::EVENT_BYTES_MAX`].
-    pub payload: Bytes,
+    pub(crate) payload: Bytes,
     /// The sender's timeout in milliseconds, at most [`limits::TIMEOUT_MAX`].
-    pub timeout_ms: u32,
+    pub(crate) timeout_ms: u32,
 }
 
 /// A member's health report.
@@ -123,7 +123,7 @@ pub enum BroadcastError {
 
 impl BroadcastMessage {
     /// Checks every bound. A message that passes is safe to handle, whatever its content.
-    pub fn check(&self) -> Result<(), BroadcastError> {
+    pub(crate) fn check(&self) -> Result<(), BroadcastError> {
         match self {
             Self::Events { events, .. } => {
                 at_most("events", events.len(), limits::EVENTS_PER_MESSAGE_MAX)?;

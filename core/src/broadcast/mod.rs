@@ -28,7 +28,8 @@ use core::time::Duration;
 
 use bytes::Bytes;
 
-pub use effects::{Effects, Notification};
+pub(crate) use effects::Effects;
+pub use effects::Notification;
 pub use event::{EventTimestamp, Summary, UserEvent};
 pub use message::{BroadcastError, BroadcastMessage, Health, Query, QueryId, QueryResult, Reply};
 pub use outgoing_queries::{Audience, QueryRequest};
@@ -44,7 +45,7 @@ use incoming_queries::{IncomingQueries, Step};
 use outgoing_queries::{OutgoingQueries, Pace};
 
 /// The name prefix that is reserved for built-in events and queries.
-pub const RESERVED: &str = "quorate.";
+pub(crate) const RESERVED: &str = "quorate.";
 /// The built-in query to which every node replies with its [`Health`].
 pub const HEALTH: &str = "quorate.health";
 /// Number of random members that receive gossip in one round.
@@ -81,7 +82,7 @@ pub enum RefusedError {
 /// `now` must be monotonic across calls, and any call that takes it may emit messages. After each such call, the caller
 /// schedules [`Broadcast::on_timer`] for [`Broadcast::next_wake`]. Spurious timer calls are harmless.
 #[derive(Clone, Debug)]
-pub struct Broadcast {
+pub(crate) struct Broadcast {
     me: NodeId,
     timing: Timing,
     rng: Rng,
@@ -104,7 +105,7 @@ impl Broadcast {
     /// `clock` is the initial Lamport clock. Pass the wall-clock time in milliseconds, so that the first events of this
     /// process do not fall below what its peers have already evicted.
     #[must_use]
-    pub fn new(me: NodeId, timing: Timing, rng: Rng, clock: u64) -> Self {
+    pub(crate) fn new(me: NodeId, timing: Timing, rng: Rng, clock: u64) -> Self {
         Self {
             me,
             timing,
@@ -121,7 +122,7 @@ impl Broadcast {
     }
 
     /// Sets the readiness that [`HEALTH`] reports.
-    pub const fn set_ready(&mut self, is_ready: bool) {
+    pub(crate) const fn set_ready(&mut self, is_ready: bool) {
         self.is_ready = is_ready;
     }
 
@@ -129,7 +130,7 @@ impl Broadcast {
     ///
     /// # Errors
     /// Returns [`BroadcastError`] if the message violates the protocol. It is dropped whole and no state changes.
-    pub fn handle(
+    pub(crate) fn handle(
         &mut self,
         now: Time,
         from: &NodeId,
@@ -160,7 +161,7 @@ impl Broadcast {
     }
 
     /// Runs the work that is due. Call it at [`Broadcast::next_wake`]; calls at other times are harmless.
-    pub fn on_timer(&mut self, now: Time, members: &Membership, out: &mut Effects) {
+    pub(crate) fn on_timer(&mut self, now: Time, members: &Membership, out: &mut Effects) {
         if now >= self.next_compare {
             self.compare(now, members, out);
         }
@@ -169,7 +170,7 @@ impl Broadcast {
 
     /// Returns the time at which [`Broadcast::on_timer`] is next due.
     #[must_use]
-    pub fn next_wake(&self) -> Time {
+    pub(crate) fn next_wake(&self) -> Time {
         let round = Some(self.next_round).filter(|_| self.log.has_pending_sends());
         [round, self.outgoing_queries.next_wake()].into_iter().flatten().fold(self.next_compare, Time::min)
     }
@@ -178,7 +179,7 @@ impl Broadcast {
     ///
     /// # Errors
     /// Returns [`RefusedError`] if the event is rejected. Nothing is sent.
-    pub fn fire(
+    pub(crate) fn fire(
         &mut self,
         now: Time,
         name: EventName,
@@ -199,7 +200,7 @@ impl Broadcast {
     ///
     /// # Panics
     /// Panics if the name does not start with [`RESERVED`].
-    pub fn announce(
+    pub(crate) fn announce(
         &mut self,
         now: Time,
         name: EventName,
@@ -216,7 +217,7 @@ impl Broadcast {
     ///
     /// # Errors
     /// Returns [`RefusedError`] if the query is rejected. Nothing is sent.
-    pub fn send_query(
+    pub(crate) fn send_query(
         &mut self,
         now: Time,
         request: QueryRequest,
@@ -250,7 +251,7 @@ impl Broadcast {
     ///
     /// # Errors
     /// Returns [`BroadcastError::TooMany`] if the payload is too long. Nothing is sent.
-    pub fn respond(
+    pub(crate) fn respond(
         &mut self,
         now: Time,
         sender: &NodeId,
@@ -264,7 +265,7 @@ impl Broadcast {
     }
 
     /// Returns the retained events in ascending timestamp order.
-    pub fn events(&self) -> impl Iterator<Item = &UserEvent> {
+    pub(crate) fn events(&self) -> impl Iterator<Item = &UserEvent> {
         self.log.events()
     }
 

@@ -29,7 +29,7 @@ pub enum Content {
 impl Content {
     /// Creates the content for a value with an optional expiry time.
     #[must_use]
-    pub const fn new(value: Value, deadline: Option<WallTime>) -> Self {
+    pub(crate) const fn new(value: Value, deadline: Option<WallTime>) -> Self {
         match deadline {
             Some(deadline) => Self::Until(value, deadline),
             None => Self::Value(value),
@@ -47,7 +47,7 @@ impl Content {
 
     /// Returns the part of a CRDT, if it is one.
     #[must_use]
-    pub const fn part(&self) -> Option<&Part> {
+    pub(crate) const fn part(&self) -> Option<&Part> {
         match self {
             Self::Part(part) => Some(part),
             _ => None,

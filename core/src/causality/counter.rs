@@ -58,13 +58,13 @@ pub struct Counter(Vec<Run>);
 impl Counter {
     /// Returns the sum of the increments that have not been deleted.
     #[must_use]
-    pub fn sum(&self) -> i128 {
+    pub(crate) fn sum(&self) -> i128 {
         self.0.iter().fold(0, |sum, run| sum.wrapping_add(run.added.sum).wrapping_sub(run.reset.sum))
     }
 
     /// Returns `true` if every increment has been deleted. Such a counter is a tombstone.
     #[must_use]
-    pub fn is_reset(&self) -> bool {
+    pub(crate) fn is_reset(&self) -> bool {
         self.0.iter().all(|run| run.added == run.reset)
     }
 

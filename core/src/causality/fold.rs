@@ -12,13 +12,13 @@ use crate::limits;
 impl SiblingSet {
     /// Returns `true` if the set has so many ranges that it should be pruned soon.
     #[must_use]
-    pub fn is_long(&self) -> bool {
+    pub(crate) fn is_long(&self) -> bool {
         self.known.len() > limits::DOT_RANGES_GROWN
     }
 
     /// Returns `true` if there may be something to fold: the set is long, or an actor has two ranges.
     #[must_use]
-    pub fn has_grown(&self) -> bool {
+    pub(crate) fn has_grown(&self) -> bool {
         let mut last = None;
         self.is_long() || self.known.iter().any(|range| last.replace(range.actor) == Some(range.actor))
     }
@@ -30,7 +30,7 @@ impl SiblingSet {
     /// that actor to close: its store may not have received the watermark yet, and an earlier release would mistake
     /// the closed gap for writes that it has lost. Only a long set closes them regardless.
     #[doc(alias = "prune")]
-    pub fn fold(&mut self, watermark: &GcWatermark, me: ActorId, issues: impl Fn(ActorId) -> bool) {
+    pub(crate) fn fold(&mut self, watermark: &GcWatermark, me: ActorId, issues: impl Fn(ActorId) -> bool) {
         let is_long = self.is_long();
         let closes = |actor| is_long || actor == me || !issues(actor);
         self.known.close_gaps(|range| range.after <= watermark.get(range.actor) && closes(range.actor));
@@ -45,7 +45,7 @@ impl SiblingSet {
     /// idempotency key here. Their versions may still be live at another owner until a watermark covers this set's
     /// current history.
     #[must_use]
-    pub fn retired_actors(&self, issues: impl Fn(ActorId) -> bool) -> Vec<ActorId> {
+    pub(crate) fn retired_actors(&self, issues: impl Fn(ActorId) -> bool) -> Vec<ActorId> {
         let is_referenced = |actor| self.live.keys().chain(self.past.keys()).any(|dot| dot.actor == actor);
         let mut retired: Vec<ActorId> = self.known.iter().map(|range| range.actor).collect();
         retired.dedup();
@@ -56,7 +56,7 @@ impl SiblingSet {
     /// Removes the history of `actors` below the watermark, except for actors with a live version or a remembered
     /// idempotency key here. History above the watermark is kept, because those versions may still be live at another
     /// owner.
-    pub fn forget(&mut self, actors: &[ActorId], watermark: &GcWatermark) {
+    pub(crate) fn forget(&mut self, actors: &[ActorId], watermark: &GcWatermark) {
         let Self { known, live, past, .. } = self;
         let is_referenced = |actor| live.keys().chain(past.keys()).any(|dot| dot.actor == actor);
         forget_below(known, watermark, |actor| !actors.contains(&actor) || is_referenced(actor));
@@ -64,14 +64,19 @@ impl SiblingSet {
     }
 
     /// Prunes a writer's context for this key: removes, below the watermark, the actors that the set has forgotten.
-    pub fn fold_context(&self, context: &mut VersionVector, watermark: &GcWatermark, issues: impl Fn(ActorId) -> bool) {
+    pub(crate) fn fold_context(
+        &self,
+        context: &mut VersionVector,
+        watermark: &GcWatermark,
+        issues: impl Fn(ActorId) -> bool,
+    ) {
         forget_below(context, watermark, |actor| issues(actor) || self.known.get(actor) > 0);
     }
 
     /// Returns `true` if `other`, which has the same live versions, has all the history that matters. It may lack
     /// history below the watermark for retired actors.
     #[must_use]
-    pub fn is_known_by(&self, other: &Self, watermark: &GcWatermark, issues: impl Fn(ActorId) -> bool) -> bool {
+    pub(crate) fn is_known_by(&self, other: &Self, watermark: &GcWatermark, issues: impl Fn(ActorId) -> bool) -> bool {
         let mut needed = self.known.clone();
         forget_below(&mut needed, watermark, |actor| issues(actor) || self.live.keys().any(|dot| dot.actor == actor));
         other.known.descends(&needed)

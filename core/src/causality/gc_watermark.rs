@@ -20,19 +20,19 @@ pub struct GcWatermark {
 impl GcWatermark {
     /// Creates a watermark that covers nothing.
     #[must_use]
-    pub const fn new() -> Self {
+    pub(crate) const fn new() -> Self {
         Self { upto: BTreeMap::new() }
     }
 
     /// Returns `true` if the watermark covers nothing.
     #[must_use]
-    pub fn is_empty(&self) -> bool {
+    pub(crate) fn is_empty(&self) -> bool {
         self.upto.is_empty()
     }
 
     /// Returns the greatest covered counter of the actor, or 0 if there is none.
     #[must_use]
-    pub fn get(&self, actor: ActorId) -> u64 {
+    pub(crate) fn get(&self, actor: ActorId) -> u64 {
         self.upto.get(&actor).copied().unwrap_or(0)
     }
 
@@ -44,18 +44,18 @@ impl GcWatermark {
 
     /// Returns `true` if all dots of the vector are below the watermark.
     #[must_use]
-    pub fn covers_all(&self, known: &VersionVector) -> bool {
+    pub(crate) fn covers_all(&self, known: &VersionVector) -> bool {
         known.iter().all(|range| range.upto <= self.get(range.actor))
     }
 
     /// Returns `true` if this watermark covers everything that `other` covers.
     #[must_use]
-    pub fn descends(&self, other: &Self) -> bool {
+    pub(crate) fn descends(&self, other: &Self) -> bool {
         other.upto.iter().all(|(actor, upto)| *upto <= self.get(*actor))
     }
 
     /// Raises the watermark to cover all dots of the vector.
-    pub fn raise_above(&mut self, known: &VersionVector) {
+    pub(crate) fn raise_above(&mut self, known: &VersionVector) {
         let mut above = Self::new();
         for range in known.iter() {
             // An actor's ranges are sorted, so the last one is the highest.
@@ -65,7 +65,7 @@ impl GcWatermark {
     }
 
     /// Removes one actor from the watermark.
-    pub fn forget(&mut self, actor: ActorId) {
+    pub(crate) fn forget(&mut self, actor: ActorId) {
         self.upto.remove(&actor);
     }
 
@@ -74,7 +74,7 @@ impl GcWatermark {
     /// Beyond [`limits::ACTORS_MAX`] actors, evicts actors that `other` does not name: the watermark being requested
     /// must be covered, and new actors keep appearing. Eviction is safe, since a watermark that is too low only retains
     /// more data.
-    pub fn raise(&mut self, other: &Self) -> bool {
+    pub(crate) fn raise(&mut self, other: &Self) -> bool {
         if self.descends(other) {
             return false;
         }
@@ -93,7 +93,7 @@ impl GcWatermark {
 
     /// Returns the pointwise minimum of the two watermarks.
     #[must_use]
-    pub fn meet(&self, other: &Self) -> Self {
+    pub(crate) fn meet(&self, other: &Self) -> Self {
         let both = self.upto.iter().map(|(&actor, &upto)| (actor, upto.min(other.get(actor))));
         Self { upto: both.filter(|(_, upto)| *upto > 0).collect() }
     }

@@ -71,7 +71,7 @@ impl SiblingSet {
     /// [`limits::REQUESTS_REMEMBERED_MAX`]. Versions superseded since the last call count as superseded at `now`.
     ///
     /// The result depends on the wall-clock time, so each store calls this locally and never as part of a merge.
-    pub fn forget_requests(&mut self, now: WallTime, memory: Duration) {
+    pub(crate) fn forget_requests(&mut self, now: WallTime, memory: Duration) {
         let ms = |duration: Duration| u64::try_from(duration.as_millis()).unwrap_or(u64::MAX);
         // A time far in the future comes from a faulty clock, and the entry would never expire.
         let latest = now.0.saturating_add(ms(limits::CLOCK_DRIFT_MAX));

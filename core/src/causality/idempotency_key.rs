@@ -10,7 +10,7 @@ use crate::id::RequestKey;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct IdempotencyKey {
     /// The client's idempotency key.
-    pub key: RequestKey,
+    pub(crate) key: RequestKey,
     /// A digest of the context with which the write was accepted.
     seen: u64,
 }

@@ -111,7 +111,7 @@ impl Issuer {
 
     /// Returns the greatest counter that was issued or counts as issued.
     #[must_use]
-    pub const fn issued(&self) -> u64 {
+    pub(crate) const fn issued(&self) -> u64 {
         self.issued
     }
 
@@ -143,7 +143,7 @@ impl Issuer {
     /// Returns the end of the next block once half of the current one is used, so that it can be leased before a write
     /// has to wait for it.
     #[must_use]
-    pub fn lease_due(&self) -> Option<u64> {
+    pub(crate) fn lease_due(&self) -> Option<u64> {
         let upto = Self::block_from(self.leased.saturating_add(1));
         (self.leased - self.issued < limits::DOT_LEASE / 2 && upto > self.leased).then_some(upto)
     }
@@ -180,7 +180,7 @@ impl Issuer {
 
     /// Records that the store has lost a key, possibly with dots of this actor that no other replica has. From then on,
     /// no key's local history is trusted to be complete until its next write.
-    pub const fn forgot(&mut self) {
+    pub(crate) const fn forgot(&mut self) {
         self.remembered_after = self.issued;
     }
 

@@ -198,7 +198,7 @@ impl Timeline {
 impl SiblingSet {
     /// Returns `true` if a live version is a [`Part`].
     #[must_use]
-    pub fn has_parts(&self) -> bool {
+    pub(crate) fn has_parts(&self) -> bool {
         self.live.values().any(|version| version.value.part().is_some())
     }
 
@@ -271,7 +271,7 @@ impl SiblingSet {
 
     /// Returns `true` if the key was written and every live version is a tombstone or has expired by `at`.
     #[must_use]
-    pub fn is_expired(&self, at: WallTime) -> bool {
+    pub(crate) fn is_expired(&self, at: WallTime) -> bool {
         self.lifetime().is_some_and(|lifetime| lifetime <= Lifetime::Until(at))
     }
 
@@ -295,7 +295,7 @@ impl SiblingSet {
 
     /// Drops the values that have expired by `at`; their versions stay live. Returns `true` if there were any. A set
     /// with parts is left alone, since they may extend a value's TTL or count from it.
-    pub fn expire(&mut self, at: WallTime) -> bool {
+    pub(crate) fn expire(&mut self, at: WallTime) -> bool {
         let mut changed = false;
         if !self.has_parts() {
             self.live.retain(|_, version| {
@@ -308,7 +308,7 @@ impl SiblingSet {
 
     /// Returns `true` if a live version has dropped its value although it has not expired by `at`.
     #[must_use]
-    pub fn lacks_value(&self, at: WallTime) -> bool {
+    pub(crate) fn lacks_value(&self, at: WallTime) -> bool {
         let is_dropped = |version: &Version| matches!(version.value, Content::Ended(_));
         self.live.values().any(is_dropped)
             && self.lifetimes().any(|(_, version, lifetime)| is_dropped(version) && !lifetime.has_expired(at))

@@ -55,9 +55,9 @@ pub use malformed::Malformed;
 pub use part::{CrdtType, Part};
 pub(crate) use scope::{Generation, Scope, TtlScope};
 pub use siblings::{SetLimit, SiblingSet, UpdateError, Version};
-pub use timestamp::{HybridClock, Timestamp, TimestampAhead};
+pub use timestamp::{HybridClock, Timestamp};
 pub(crate) use token::ClientContext;
 #[cfg(feature = "inspection")]
 pub use token::decode_unverified;
-pub use token::{CONTEXT_TEXT_BYTES_MAX, ContextError, ContextSecret, decode, encode};
+pub use token::{ContextError, ContextSecret, decode, encode};
 pub use vector::{DotRange, VersionVector};

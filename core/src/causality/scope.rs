@@ -30,7 +30,7 @@ impl Generation {
 
 /// The scope of a version. A counter has none, because each of its runs has its own generation.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub enum Scope {
+pub(crate) enum Scope {
     /// A member or field belongs to the generation that was created at this time.
     Entry(WallTime),
     Ttl(Box<TtlScope>),
@@ -40,7 +40,7 @@ pub enum Scope {
 
 /// The generations to which a TTL applies.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub struct TtlScope {
+pub(crate) struct TtlScope {
     /// It applies to these, which its writer found live.
     pub(crate) live: Vec<Generation>,
     /// It does not apply to these, which its writer found expired.

@@ -8,7 +8,7 @@
 
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
-use core::cmp::{Ordering, Reverse};
+use core::cmp::Reverse;
 
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
@@ -280,7 +280,7 @@ impl SiblingSet {
 
     /// Supersedes the live versions for which `is_dead` holds. For versions below a GC watermark, which are known to be
     /// superseded although no set has their successor. Returns `true` if the set changed.
-    pub fn supersede(&mut self, is_dead: impl Fn(Dot) -> bool) -> bool {
+    pub(crate) fn supersede(&mut self, is_dead: impl Fn(Dot) -> bool) -> bool {
         let before = self.live.len();
         self.live.retain(|dot, _| !is_dead(dot));
         self.drop_superseded_scopes();
@@ -297,7 +297,7 @@ impl SiblingSet {
     /// Returns the causal context for a single version: it covers `dot` and the superseded history, but not the
     /// siblings.
     #[must_use]
-    pub fn context_of(&self, dot: Dot) -> VersionVector {
+    pub(crate) fn context_of(&self, dot: Dot) -> VersionVector {
         let mut seen = self.known.clone();
         for (sibling, version) in self.live.iter().filter(|(sibling, _)| *sibling != dot) {
             seen.remove(sibling);
@@ -427,7 +427,10 @@ impl SiblingSet {
 
     /// Compares two sets in the partial order of [`Self::descends`]. Returns `None` if they are concurrent.
     #[must_use]
-    pub fn compare(&self, other: &Self) -> Option<Ordering> {
+    #[cfg(test)]
+    pub(crate) fn compare(&self, other: &Self) -> Option<core::cmp::Ordering> {
+        use core::cmp::Ordering;
+
         match (self.descends(other), other.descends(self)) {
             (true, true) => Some(Ordering::Equal),
             (true, false) => Some(Ordering::Greater),
@@ -465,6 +468,8 @@ fn check_ranges(known: &VersionVector) -> Result<(), SetLimit> {
 
 #[cfg(test)]
 mod tests {
+    use core::cmp::Ordering;
+
     use crate::causality::Malformed;
     use crate::causality::encoding::Wire;
     use alloc::string::ToString;

@@ -51,9 +51,9 @@ impl fmt::Display for Timestamp {
     "a timestamp is {ahead_ms} ms ahead of this node's clock: the limit is {} ms",
     limits::CLOCK_DRIFT_MAX.as_millis()
 )]
-pub struct TimestampAhead {
+pub(crate) struct TimestampAhead {
     /// The lead over the wall clock, in milliseconds.
-    pub ahead_ms: u64,
+    pub(crate) ahead_ms: u64,
 }
 
 /// A node's hybrid logical clock: the greatest timestamp that it has issued or adopted.
@@ -64,12 +64,6 @@ pub struct HybridClock {
 }
 
 impl HybridClock {
-    /// Creates a clock at zero.
-    #[must_use]
-    pub const fn new() -> Self {
-        Self { last: Timestamp { wall_ms: 0, logical: 0 } }
-    }
-
     /// Returns a timestamp greater than all issued or adopted so far, and not before the wall clock. If the wall clock
     /// is set back by minutes, timestamps follow it; otherwise they would stay ahead for the whole size of the error.
     pub fn now(&mut self, wall: WallTime) -> Timestamp {
@@ -84,7 +78,7 @@ impl HybridClock {
     /// # Errors
     /// Returns [`TimestampAhead`] if it is more than [`limits::CLOCK_DRIFT_MAX`] ahead of the wall clock, so that one
     /// faulty clock does not spread to all nodes.
-    pub fn observe(&mut self, seen: Timestamp, wall: WallTime) -> Result<(), TimestampAhead> {
+    pub(crate) fn observe(&mut self, seen: Timestamp, wall: WallTime) -> Result<(), TimestampAhead> {
         let drift_max_ms = u64::try_from(limits::CLOCK_DRIFT_MAX.as_millis()).expect("a short duration");
         let ahead_ms = seen.wall_ms.saturating_sub(wall.0);
         if ahead_ms > drift_max_ms {
@@ -109,7 +103,7 @@ mod tests {
 
     #[test]
     fn timestamps_follow_the_wall_clock_and_never_go_back() {
-        let mut clock = HybridClock::new();
+        let mut clock = HybridClock::default();
         for (wall, expected) in [(10, (10, 0)), (10, (10, 1)), (9, (10, 2)), (12, (12, 0)), (0, (12, 1))] {
             assert_eq!(clock.now(WallTime(wall)), timestamp(expected.0, expected.1));
         }
@@ -117,14 +111,14 @@ mod tests {
 
     #[test]
     fn timestamps_return_to_a_clock_that_was_corrected() {
-        let mut clock = HybridClock::new();
+        let mut clock = HybridClock::default();
         clock.now(WallTime(86_400_000));
         assert_eq!([clock.now(WallTime(10)), clock.now(WallTime(10))], [timestamp(10, 0), timestamp(10, 1)]);
     }
 
     #[test]
     fn an_effect_has_a_later_timestamp_than_its_cause() {
-        let mut clock = HybridClock::new();
+        let mut clock = HybridClock::default();
         clock.observe(timestamp(500, 7), WallTime(100)).expect("within the bound");
         assert_eq!(clock.now(WallTime(100)), timestamp(500, 8));
         clock.observe(timestamp(400, 9), WallTime(100)).expect("within the bound");
@@ -133,7 +127,7 @@ mod tests {
 
     #[test]
     fn a_clock_too_far_ahead_is_not_followed() {
-        let mut clock = HybridClock::new();
+        let mut clock = HybridClock::default();
         let before = clock;
         let far = timestamp(100 + DRIFT_MAX_MS + 1, 0);
         assert_eq!(clock.observe(far, WallTime(100)), Err(TimestampAhead { ahead_ms: DRIFT_MAX_MS + 1 }));
@@ -149,7 +143,7 @@ mod tests {
     proptest! {
         #[test]
         fn timestamps_always_increase(walls in prop::collection::vec((0_u64..50, 0_u64..70_000, 0_u32..3), 1..60)) {
-            let mut clock = HybridClock::new();
+            let mut clock = HybridClock::default();
             let mut last = Timestamp::default();
             for (wall, ahead, logical) in walls {
                 let seen = timestamp(wall + ahead, logical);

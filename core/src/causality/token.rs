@@ -41,7 +41,7 @@ const RANGE_BYTES_MAX: usize = 16 + 9 + 9;
 const TOKEN_BYTES_MAX: usize =
     1 + 2 + limits::ACTORS_MAX * RANGE_BYTES_MAX + 1 + limits::CONTEXT_REQUESTS_MAX * REQUEST_BYTES_MAX + MAC_BYTES;
 /// Maximum length of a token's text, in bytes.
-pub const CONTEXT_TEXT_BYTES_MAX: usize = TOKEN_BYTES_MAX.div_ceil(3) * 4;
+pub(crate) const CONTEXT_TEXT_BYTES_MAX: usize = TOKEN_BYTES_MAX.div_ceil(3) * 4;
 
 const _: () = assert!(limits::ACTORS_MAX < 1 << 14, "the number of dot ranges fits a two-byte varint");
 const _: () = assert!(limits::COUNTER_MAX < 1 << 63, "a counter fits a nine-byte varint");

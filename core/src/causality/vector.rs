@@ -65,7 +65,7 @@ impl VersionVector {
 
     /// Returns `true` if the vector covers no dot.
     #[must_use]
-    pub fn is_empty(&self) -> bool {
+    pub(crate) fn is_empty(&self) -> bool {
         self.ranges.is_empty()
     }
 
@@ -95,13 +95,13 @@ impl VersionVector {
 
     /// Returns `true` if the vector covers every dot of `actor` in `other`.
     #[must_use]
-    pub fn descends_for(&self, actor: ActorId, other: &Self) -> bool {
+    pub(crate) fn descends_for(&self, actor: ActorId, other: &Self) -> bool {
         self.descends_above(actor, 0, other)
     }
 
     /// Checks [`Self::descends_for`] only for the dots above `counter`.
     #[must_use]
-    pub fn descends_above(&self, actor: ActorId, counter: u64, other: &Self) -> bool {
+    pub(crate) fn descends_above(&self, actor: ActorId, counter: u64, other: &Self) -> bool {
         let mut above = other.ranges_of(actor).filter(|range| range.upto > counter);
         above.all(|range| self.covers_range(DotRange { after: range.after.max(counter), ..range }))
     }

@@ -121,7 +121,7 @@ impl Edit {
 impl Change {
     /// Returns the size of its names and values, in bytes.
     #[must_use]
-    pub fn bytes(&self) -> usize {
+    pub(crate) fn bytes(&self) -> usize {
         let removed = self.edit.removed().into_iter().flatten().map(Text::len);
         self.edit.written().map(|(_, bytes)| bytes).chain(removed).sum()
     }

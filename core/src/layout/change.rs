@@ -298,7 +298,7 @@ impl Layout {
     ///
     /// # Errors
     /// Returns [`ChangeError::Nothing`] if those are the current ones.
-    pub fn reverted_to(&self, earlier: &Self, cluster: &ClusterConfig) -> Result<Self, ChangeError> {
+    pub(crate) fn reverted_to(&self, earlier: &Self, cluster: &ClusterConfig) -> Result<Self, ChangeError> {
         let mut next = self.clone();
         for (node, role) in &self.roles {
             if !earlier.roles.contains_key(node) {
@@ -319,16 +319,12 @@ impl Layout {
         Ok(back)
     }
 
-    /// Returns the first version of the next epoch: an operator's override that bypasses consensus.
+    /// Returns the first version of the next epoch: an operator's override that bypasses consensus. If the home region loses
+    /// all its owners, the region of `node` takes its place.
     ///
     /// # Errors
     /// Returns [`ChangeError`] if a change is invalid.
-    pub fn forced(&self, changes: &[Change], cluster: &ClusterConfig) -> Result<Self, ChangeError> {
-        self.forced_at(None, changes, cluster)
-    }
-
-    /// Like [`Self::forced`]. If the home region loses all its owners, the region of `node` takes its place.
-    pub(crate) fn forced_at(
+    pub(crate) fn forced(
         &self,
         node: Option<&NodeId>,
         changes: &[Change],

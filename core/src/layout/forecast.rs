@@ -31,7 +31,7 @@ impl LayoutSnapshot {
 
     /// Returns `true` if a majority of the owners is up, so that a change can be decided.
     #[must_use]
-    pub fn has_majority(&self) -> bool {
+    pub(crate) fn has_majority(&self) -> bool {
         let layout = self.history.layout();
         layout.owners().filter(|node| self.is_up(node)).count() * 2 > layout.len()
     }
@@ -88,7 +88,7 @@ impl LayoutSnapshot {
     /// Returns `true` if reads of a slice already go to an owner that has not finished pulling it, as after a forced
     /// layout.
     #[must_use]
-    pub fn is_still_pulling(&self, node: &NodeId, slice: Slice) -> bool {
+    pub(crate) fn is_still_pulling(&self, node: &NodeId, slice: Slice) -> bool {
         self.history.reads_newest(slice) && !self.is_synced(node, slice)
     }
 

@@ -19,12 +19,12 @@ pub struct Group {
     /// The group's id.
     pub id: GroupId,
     /// The initial members, each with its store.
-    pub first: SortedMap<NodeId, ActorId>,
+    pub(crate) first: SortedMap<NodeId, ActorId>,
     /// Set once clients may be served. From then on only an operator can replace the group, with a successor that
     /// continues its log.
     pub is_open: bool,
     /// The predecessor whose log this group continues, if an operator created it to recover from quorum loss.
-    pub heir_of: Option<GroupId>,
+    pub(crate) heir_of: Option<GroupId>,
 }
 
 impl Group {
@@ -45,7 +45,7 @@ impl Group {
 impl Layout {
     /// Returns the target number of Raft voters: all owners up to three, and five if there are at least five.
     #[must_use]
-    pub fn voter_count(&self) -> usize {
+    pub(crate) fn voter_count(&self) -> usize {
         if self.len() >= 5 { 5 } else { self.len().min(3) }
     }
 

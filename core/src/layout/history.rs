@@ -25,27 +25,27 @@ use crate::sorted::SortedMap;
 
 /// An owner's report of its own rebalancing progress. Only the owner increments `turn`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub struct Tracker {
+pub(crate) struct Tracker {
     /// The sequence number of the report. A greater one is newer.
-    pub turn: u64,
+    pub(crate) turn: u64,
     /// The newest layout under which the owner operates.
-    pub layout: LayoutId,
+    pub(crate) layout: LayoutId,
     /// Bitmap of the slices that are synced under that layout.
-    pub synced: u64,
+    pub(crate) synced: u64,
     /// Bitmap of the fenced slices: those for which reads under older layouts are rejected.
-    pub moved: u64,
+    pub(crate) moved: u64,
 }
 
 /// The layout state that nodes gossip to each other.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LayoutGossip {
     /// The active layouts, oldest first.
-    pub chain: Vec<Layout>,
+    pub(crate) chain: Vec<Layout>,
     /// The owners' progress reports.
-    pub trackers: SortedMap<NodeId, Tracker>,
+    pub(crate) trackers: SortedMap<NodeId, Tracker>,
     /// For each slice, the chain indices of the layout that serves reads and of the oldest layout that writes need.
     /// Progress is monotonic: it stands even if an owner later loses what it had reported.
-    pub points: Vec<(u8, u8)>,
+    pub(crate) points: Vec<(u8, u8)>,
 }
 
 /// A digest of [`LayoutGossip`]. Equal digests imply equal gossip.
@@ -59,7 +59,7 @@ pub struct LayoutGossipDigest {
 
 /// The part of a [`History`] that is persisted across restarts.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct HistoryRow {
+pub(crate) struct HistoryRow {
     chain: Vec<Layout>,
     /// For each slice, the version that serves reads and the oldest version that writes need.
     points: Vec<(u64, u64)>,
@@ -87,7 +87,7 @@ pub struct Progress {
 
 /// One node's view of the chain of layouts.
 #[derive(Clone, Debug)]
-pub struct History {
+pub(crate) struct History {
     /// Consecutive versions, oldest first; never empty. The first ones may be retired, and kept only because this
     /// node's store is synced under them.
     chain: Vec<Arc<Regional>>,
@@ -98,17 +98,17 @@ pub struct History {
 
 /// The result of merging [`LayoutGossip`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct MergeOutcome {
+pub(crate) struct MergeOutcome {
     /// Set if the newest layout changed.
-    pub newer: bool,
+    pub(crate) newer: bool,
     /// Set if anything changed.
-    pub changed: bool,
+    pub(crate) changed: bool,
 }
 
 impl History {
     /// Creates a history of a single layout.
     #[must_use]
-    pub fn begin(layout: Layout, cluster: &ClusterConfig) -> Self {
+    pub(crate) fn begin(layout: Layout, cluster: &ClusterConfig) -> Self {
         let version = layout.version();
         let chain = alloc::vec![Regional::new(layout, cluster)];
         Self {
@@ -121,7 +121,7 @@ impl History {
 
     /// Creates the history of a new node from a peer's gossip.
     #[must_use]
-    pub fn from_gossip(gossip: &LayoutGossip, cluster: &ClusterConfig) -> Self {
+    pub(crate) fn from_gossip(gossip: &LayoutGossip, cluster: &ClusterConfig) -> Self {
         let mut history = Self::begin(Layout::default(), cluster);
         history.replace(gossip, cluster);
         history.merge_trackers(gossip);
@@ -130,7 +130,7 @@ impl History {
 
     /// Restores the history after a restart. Returns `None` if the row is invalid.
     #[must_use]
-    pub fn from_row(row: HistoryRow, me: &NodeId, cluster: &ClusterConfig) -> Option<Self> {
+    pub(crate) fn from_row(row: HistoryRow, me: &NodeId, cluster: &ClusterConfig) -> Option<Self> {
         if !is_chain(&row.chain) || row.points.len() != SLICE_COUNT {
             return None;
         }
@@ -151,7 +151,7 @@ impl History {
 
     /// Returns the state to persist.
     #[must_use]
-    pub fn row(&self, me: &NodeId) -> HistoryRow {
+    pub(crate) fn row(&self, me: &NodeId) -> HistoryRow {
         HistoryRow {
             chain: self.chain.iter().map(|active| active.layout.clone()).collect(),
             points: self.read_versions.iter().copied().zip(self.write_versions).collect(),
@@ -161,7 +161,7 @@ impl History {
 
     /// Returns the newest layout with the ring of its home region.
     #[must_use]
-    pub fn newest(&self) -> &Active {
+    pub(crate) fn newest(&self) -> &Active {
         self.newest_regional()
     }
 
@@ -171,7 +171,7 @@ impl History {
 
     /// Returns the newest layout.
     #[must_use]
-    pub fn layout(&self) -> &Layout {
+    pub(crate) fn layout(&self) -> &Layout {
         &self.newest().layout
     }
 
@@ -181,7 +181,7 @@ impl History {
     }
 
     /// Returns the layouts that requests may still need, oldest first.
-    pub fn active(&self) -> impl Iterator<Item = &Layout> {
+    pub(crate) fn active(&self) -> impl Iterator<Item = &Layout> {
         self.active_chain().iter().map(|active| &active.layout)
     }
 
@@ -197,7 +197,7 @@ impl History {
 
     /// Returns `true` if requests need only the newest layout.
     #[must_use]
-    pub fn is_settled(&self) -> bool {
+    pub(crate) fn is_settled(&self) -> bool {
         self.oldest_write_version() == self.newest().id.version
     }
 
@@ -205,7 +205,7 @@ impl History {
     /// progress. The immediate predecessor of the newest would not do: it may differ only by a readmitted store, and a
     /// duplicated revert would reapply the change.
     #[must_use]
-    pub fn revertible(&self) -> Option<&Layout> {
+    pub(crate) fn revertible(&self) -> Option<&Layout> {
         let oldest = self.active().next()?;
         (oldest.version() < self.layout().version()).then_some(oldest)
     }
@@ -217,13 +217,13 @@ impl History {
 
     /// Returns the routing state of the home region.
     #[must_use]
-    pub fn rings(&self) -> Arc<Rings> {
+    pub(crate) fn rings(&self) -> Arc<Rings> {
         Rings::new(self.chain.clone(), self.read_versions, self.write_versions)
     }
 
     /// Returns `true` if `rings` is the current routing state.
     #[must_use]
-    pub fn is_routed_by(&self, rings: &Rings) -> bool {
+    pub(crate) fn is_routed_by(&self, rings: &Rings) -> bool {
         let same = |(ours, theirs): (&Arc<Regional>, &Arc<Regional>)| Arc::ptr_eq(ours, theirs);
         self.chain.len() == rings.regional.len()
             && self.chain.iter().zip(&rings.regional).all(same)
@@ -232,7 +232,7 @@ impl History {
 
     /// Returns the state to gossip.
     #[must_use]
-    pub fn gossip(&self) -> LayoutGossip {
+    pub(crate) fn gossip(&self) -> LayoutGossip {
         LayoutGossip {
             chain: self.active().cloned().collect(),
             trackers: self.gossiped_trackers().map(|(node, tracker)| (node.clone(), *tracker)).collect(),
@@ -242,7 +242,7 @@ impl History {
 
     /// Returns `true` if `gossip` equals the state that this history gossips.
     #[must_use]
-    pub fn equals_gossip(&self, gossip: &LayoutGossip) -> bool {
+    pub(crate) fn equals_gossip(&self, gossip: &LayoutGossip) -> bool {
         self.active().eq(&gossip.chain)
             && self.gossiped_trackers().eq(gossip.trackers.iter())
             && self.gossiped_slice_versions().eq(gossip.points.iter().copied())
@@ -250,7 +250,7 @@ impl History {
 
     /// Returns the digest of the gossiped state.
     #[must_use]
-    pub fn digest(&self) -> LayoutGossipDigest {
+    pub(crate) fn digest(&self) -> LayoutGossipDigest {
         let mut hasher = StableHasher::new();
         self.active_chain().iter().for_each(|active| hasher.u64(active.id.hash));
         for (node, tracker) in self.gossiped_trackers() {
@@ -274,7 +274,7 @@ impl History {
     }
 
     /// Appends a layout that was decided as the successor of the newest, or forced by an operator.
-    pub fn append(&mut self, layout: Layout, cluster: &ClusterConfig) {
+    pub(crate) fn append(&mut self, layout: Layout, cluster: &ClusterConfig) {
         let forced = layout.epoch() > self.layout().epoch();
         let version = layout.version();
         self.chain.push(Regional::new(layout, cluster));
@@ -294,7 +294,7 @@ impl History {
 
     /// Returns a version for which this node and a peer have different contents, if any.
     #[must_use]
-    pub fn disagreement(&self, gossip: &LayoutGossip) -> Option<u64> {
+    pub(crate) fn disagreement(&self, gossip: &LayoutGossip) -> Option<u64> {
         let differs = |theirs: &LayoutId| {
             let same = |ours: &LayoutId| (ours.epoch, ours.version) == (theirs.epoch, theirs.version);
             self.chain.iter().map(|active| &active.id).any(|ours| same(ours) && ours.hash != theirs.hash)
@@ -309,7 +309,7 @@ impl History {
     }
 
     /// Merges a peer's gossip.
-    pub fn learn(&mut self, gossip: &LayoutGossip, cluster: &ClusterConfig) -> MergeOutcome {
+    pub(crate) fn learn(&mut self, gossip: &LayoutGossip, cluster: &ClusterConfig) -> MergeOutcome {
         let before = (self.newest().id, self.read_versions, self.write_versions);
         if let (Some(first), Some(theirs)) = (gossip.chain.first(), gossip.chain.last()) {
             let (newest, last) = (self.newest().id, self.id_of(theirs));
@@ -365,7 +365,7 @@ impl History {
     }
 
     /// Updates this node's own tracker. Returns `true` if it changed.
-    pub fn track(&mut self, me: &NodeId, synced: u64, moved: u64) -> bool {
+    pub(crate) fn track(&mut self, me: &NodeId, synced: u64, moved: u64) -> bool {
         let layout = self.newest().id;
         let known = self.trackers.entry(me.clone()).or_default();
         let report = Tracker { turn: known.turn, layout, synced, moved };
@@ -392,7 +392,7 @@ impl History {
     ///
     /// Reads do not move while an `awaited` owner is unsynced; until then the previous owners are still at full
     /// strength. A store that is `gone` is assumed to serve no requests, so its report is not needed.
-    pub fn advance_slices(
+    pub(crate) fn advance_slices(
         &mut self,
         awaited: impl Fn(&NodeId) -> bool,
         gone: impl Fn(&NodeId, ActorId) -> bool,
@@ -466,14 +466,14 @@ impl History {
     }
 
     /// Drops the layouts that no request needs. Call it once this node's store is synced under the newest one.
-    pub fn forget_retired(&mut self) {
+    pub(crate) fn forget_retired(&mut self) {
         let oldest = self.oldest_write_version();
         self.chain.retain(|active| active.id.version >= oldest);
     }
 
     /// Returns the progress of the rebalancing.
     #[must_use]
-    pub fn progress(&self) -> Progress {
+    pub(crate) fn progress(&self) -> Progress {
         let newest = self.newest().id;
         let count = |versions: &[u64]| {
             u32::try_from(versions.iter().filter(|version| **version == newest.version).count()).expect("64 at most")
@@ -490,7 +490,7 @@ impl History {
 
 /// Returns the slice's bit in a bitmap.
 #[must_use]
-pub fn bit(slice: Slice) -> u64 {
+pub(crate) fn bit(slice: Slice) -> u64 {
     1 << slice.number()
 }
 
@@ -526,7 +526,7 @@ fn is_chain(chain: &[Layout]) -> bool {
 
 impl LayoutGossip {
     /// Validates gossip received from a peer.
-    pub fn validate(&self) -> Result<(), MalformedLayout> {
+    pub(crate) fn validate(&self) -> Result<(), MalformedLayout> {
         if !is_chain(&self.chain) {
             return Err(MalformedLayout::Chain { layouts: self.chain.len() });
         }

@@ -45,8 +45,10 @@ pub use self::change::{Change, ChangeError, ChangeSet, PlanError, RegionChange, 
 pub use self::forecast::LayoutSnapshot;
 pub(crate) use self::forecast::Sources;
 pub use self::group::Group;
-pub use self::history::{History, HistoryRow, LayoutGossip, LayoutGossipDigest, MergeOutcome, Progress, Tracker, bit};
-pub use self::paxos::{Acceptor, Ballot, PaxosMessage, PaxosPayload, Proposal, Step};
+pub(crate) use self::history::{History, HistoryRow, MergeOutcome, bit};
+pub use self::history::{LayoutGossip, LayoutGossipDigest, Progress};
+pub(crate) use self::paxos::{Acceptor, Proposal, Step};
+pub use self::paxos::{Ballot, PaxosMessage, PaxosPayload};
 pub use self::plan::{Move, Plan};
 pub use self::regions::RegionError;
 pub use self::regions::RegionId;
@@ -78,11 +80,11 @@ pub struct Role {
 
 /// A store that was removed from the layout. Its node can return only with a new store identity.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub struct Exclusion {
+pub(crate) struct Exclusion {
     /// The store.
-    pub store: ActorId,
+    pub(crate) store: ActorId,
     /// The reason.
-    pub why: ExclusionReason,
+    pub(crate) why: ExclusionReason,
 }
 
 /// The reason why a node was excluded from the layout.
@@ -119,7 +121,7 @@ pub struct Layout {
 
 /// The reason why a received layout is invalid. No state changes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum MalformedLayout {
+pub(crate) enum MalformedLayout {
     /// More owners than there can be members.
     #[error("a layout of {owners} owners; at most {} are possible", limits::MEMBERS_MAX)]
     Owners {
@@ -171,7 +173,7 @@ impl Layout {
 
     /// Makes the owners the initial members of the Raft group for strong keys, if the cluster version supports it.
     #[must_use]
-    pub fn with_group(mut self, id: GroupId) -> Self {
+    pub(crate) fn with_group(mut self, id: GroupId) -> Self {
         let first = self.roles.iter().map(|(node, role)| (node.clone(), role.store)).collect();
         self.terms.set_group(Group { id, first, is_open: false, heir_of: None });
         self
@@ -201,7 +203,7 @@ impl Layout {
 
     /// Computes the ring of the home region.
     #[must_use]
-    pub fn ring(&self, cluster: &ClusterConfig) -> Ring {
+    pub(crate) fn ring(&self, cluster: &ClusterConfig) -> Ring {
         self.ring_in(self.home(), cluster)
     }
 
@@ -263,7 +265,7 @@ impl Layout {
 
     /// Returns the epoch, which counts overrides.
     #[must_use]
-    pub const fn epoch(&self) -> u32 {
+    pub(crate) const fn epoch(&self) -> u32 {
         self.epoch
     }
 
@@ -281,7 +283,7 @@ impl Layout {
 
     /// Returns N, R and W. Until the first change, they are those with which the cluster was bootstrapped.
     #[must_use]
-    pub fn replication(&self, cluster: &ClusterConfig) -> Replication {
+    pub(crate) fn replication(&self, cluster: &ClusterConfig) -> Replication {
         self.terms.replication().map_or(cluster.replication, |terms| terms.current)
     }
 
@@ -299,7 +301,7 @@ impl Layout {
     /// Returns `true` if a node configured with `given` is compatible with a cluster that agreed on `agreed`.
     /// Strategies and replication in the layout override those of both.
     #[must_use]
-    pub fn fits(&self, agreed: &ClusterConfig, given: &ClusterConfig) -> bool {
+    pub(crate) fn fits(&self, agreed: &ClusterConfig, given: &ClusterConfig) -> bool {
         let ClusterConfig { name, replication, placement, strategies } = agreed;
         (name, placement) == (&given.name, &given.placement)
             && (self.terms.replication().is_some() || *replication == given.replication)
@@ -330,7 +332,7 @@ impl Layout {
 
     /// Returns `true` if there is no other owner, so that no peer remembers this node's store.
     #[must_use]
-    pub fn is_alone(&self, node: &NodeId) -> bool {
+    pub(crate) fn is_alone(&self, node: &NodeId) -> bool {
         self.owners().all(|owner| owner == node)
     }
 
@@ -346,7 +348,7 @@ impl Layout {
 
     /// Returns the exclusion record of a former owner.
     #[must_use]
-    pub fn exclusion(&self, node: &NodeId) -> Option<&Exclusion> {
+    pub(crate) fn exclusion(&self, node: &NodeId) -> Option<&Exclusion> {
         self.excluded.get(node)
     }
 
@@ -369,7 +371,7 @@ impl Layout {
     }
 
     /// Validates a layout received from a peer.
-    pub fn validate(&self) -> Result<(), MalformedLayout> {
+    pub(crate) fn validate(&self) -> Result<(), MalformedLayout> {
         let owners = self.roles.len().max(self.excluded.len());
         if owners > limits::MEMBERS_MAX {
             return Err(MalformedLayout::Owners { owners });

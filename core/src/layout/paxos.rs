@@ -15,16 +15,16 @@ use crate::sorted::SortedSet;
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Ballot {
     /// The round, raised after being outbid. A proposer never reuses one, even after losing state.
-    pub round: u64,
+    pub(crate) round: u64,
     /// The proposer.
-    pub node: NodeId,
+    pub(crate) node: NodeId,
 }
 
 /// A Paxos message about the successor of the layout `base`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PaxosMessage {
     /// The layout whose successor is being decided.
-    pub base: LayoutId,
+    pub(crate) base: LayoutId,
     /// The ballot. In a rejection, this is the greater ballot that was promised.
     pub ballot: Ballot,
     /// The payload.
@@ -54,7 +54,7 @@ pub enum PaxosPayload {
 
 /// An owner's Paxos acceptor state. It must be persisted.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Acceptor {
+pub(crate) struct Acceptor {
     base: LayoutId,
     promised: Option<Ballot>,
     accepted: Option<(Ballot, Layout)>,
@@ -63,7 +63,7 @@ pub struct Acceptor {
 impl Acceptor {
     /// Handles a proposer's message and returns the response, which may be sent only once this acceptor is durable.
     /// Returns `None` for other messages. The caller ensures that `base` is the newest layout.
-    pub fn respond(&mut self, PaxosMessage { base, ballot, verdict }: PaxosMessage) -> Option<PaxosMessage> {
+    pub(crate) fn respond(&mut self, PaxosMessage { base, ballot, verdict }: PaxosMessage) -> Option<PaxosMessage> {
         if self.base != base {
             *self = Self { base, promised: None, accepted: None };
         }
@@ -88,21 +88,21 @@ impl Acceptor {
 
     /// Returns the last accepted layout, regardless of its base.
     #[must_use]
-    pub fn any_accepted(&self) -> Option<&Layout> {
+    pub(crate) fn any_accepted(&self) -> Option<&Layout> {
         self.accepted.as_ref().map(|(_, layout)| layout)
     }
 
     /// Returns the layout accepted as the successor of `base`. It may already be chosen without any node knowing: a
     /// majority may have accepted it before the proposer failed.
     #[must_use]
-    pub fn accepted(&self, base: LayoutId) -> Option<&Layout> {
+    pub(crate) fn accepted(&self, base: LayoutId) -> Option<&Layout> {
         self.accepted.as_ref().filter(|_| self.base == base).map(|(_, layout)| layout)
     }
 }
 
 /// A proposer's attempt to decide the next version.
 #[derive(Clone, Debug)]
-pub struct Proposal {
+pub(crate) struct Proposal {
     base: LayoutId,
     acceptors: SortedSet<NodeId>,
     ballot: Ballot,
@@ -116,7 +116,7 @@ pub struct Proposal {
 
 /// The proposer's next step after a response.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Step {
+pub(crate) enum Step {
     /// More responses are needed.
     Wait,
     /// A majority has promised: send the accept requests.
@@ -130,7 +130,7 @@ pub enum Step {
 impl Proposal {
     /// Creates a proposal of `layout` as the successor of `base`.
     #[must_use]
-    pub fn new(base: &Layout, layout: Layout, ballot: Ballot) -> Self {
+    pub(crate) fn new(base: &Layout, layout: Layout, ballot: Ballot) -> Self {
         let acceptors = base.owners().cloned().collect();
         let base = base.id();
         Self { base, acceptors, ballot, layout, highest_accepted: None, is_accepting: false, votes: SortedSet::new() }
@@ -138,25 +138,26 @@ impl Proposal {
 
     /// Returns the id of the base layout.
     #[must_use]
-    pub const fn base(&self) -> LayoutId {
+    pub(crate) const fn base(&self) -> LayoutId {
         self.base
     }
 
     /// Returns the layout that is currently proposed.
     #[must_use]
-    pub const fn proposed_layout(&self) -> &Layout {
+    pub(crate) const fn proposed_layout(&self) -> &Layout {
         &self.layout
     }
 
     /// Returns the ballot's round.
     #[must_use]
-    pub const fn round(&self) -> u64 {
+    #[cfg(test)]
+    pub(crate) const fn round(&self) -> u64 {
         self.ballot.round
     }
 
     /// Returns the request for the current phase.
     #[must_use]
-    pub fn request(&self) -> PaxosMessage {
+    pub(crate) fn request(&self) -> PaxosMessage {
         let verdict = if self.is_accepting {
             PaxosPayload::Accept { layout: self.layout.clone() }
         } else {
@@ -166,12 +167,12 @@ impl Proposal {
     }
 
     /// Returns the voters that have not responded in the current phase.
-    pub fn pending_acceptors(&self) -> impl Iterator<Item = &NodeId> {
+    pub(crate) fn pending_acceptors(&self) -> impl Iterator<Item = &NodeId> {
         self.acceptors.iter().filter(|acceptor| !self.votes.contains(*acceptor))
     }
 
     /// Handles a voter's response.
-    pub fn on_response(&mut self, from: &NodeId, response: PaxosMessage) -> Step {
+    pub(crate) fn on_response(&mut self, from: &NodeId, response: PaxosMessage) -> Step {
         if response.base != self.base || !self.acceptors.contains(from) {
             return Step::Wait;
         }

@@ -48,13 +48,13 @@ struct Widths {
 }
 
 impl Plan {
-    /// Computes the movement from `before` to `after`.
-    #[must_use]
-    pub fn new(before: &Active, after: &Active) -> Self {
+    /// Computes the movement from `before` to `after`, in one region.
+    #[cfg(test)]
+    pub(crate) fn new(before: &Active, after: &Active) -> Self {
         Self::of(&[before], &[after])
     }
 
-    /// Like [`Self::new`], over all regions.
+    /// Computes the movement from `before` to `after`, over all regions.
     pub(crate) fn between(before: &Regional, after: &Regional) -> Self {
         let [before, after] = [before, after].map(|layout| layout.rings().map(|(_, ring)| ring).collect::<Vec<_>>());
         Self::of(&before, &after)

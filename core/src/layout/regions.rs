@@ -108,10 +108,12 @@ impl Layout {
         self.region_name(self.region_id_of(node)).filter(|_| self.is_owner(node))
     }
 
+    /// Returns the ID of the region with this name.
     pub fn region_id(&self, name: &Region) -> Option<RegionId> {
         self.region_terms().id(name).ok()
     }
 
+    /// Returns the name of a region, unless it has been removed.
     pub fn region_name(&self, region: RegionId) -> Option<Region> {
         self.region_terms().names.get(&region).cloned()
     }
@@ -120,16 +122,19 @@ impl Layout {
         self.terms.regions().cloned().unwrap_or_default()
     }
 
+    /// Returns the home region.
     pub fn home(&self) -> RegionId {
         self.terms.regions().map_or(RegionId::FIRST, |regions| regions.home)
     }
 
+    /// Returns the current regions.
     pub fn region_ids(&self) -> impl Iterator<Item = RegionId> {
         let regions = self.terms.regions();
         let named = regions.into_iter().flat_map(|regions| regions.names.keys().copied());
         named.chain(regions.is_none().then_some(RegionId::FIRST))
     }
 
+    /// Returns `true` if a second region has ever been added.
     pub fn has_had_several_regions(&self) -> bool {
         self.terms.regions().is_some_and(|regions| regions.next.0 > 1)
     }
@@ -148,6 +153,7 @@ impl Layout {
         regions.nodes.get(node).copied().unwrap_or_else(unlisted)
     }
 
+    /// Returns a region's owners, with their roles.
     pub fn roles_in(&self, region: RegionId) -> impl Iterator<Item = (&NodeId, &Role)> {
         self.roles().filter(move |(node, _)| self.region_id_of(node) == region)
     }

@@ -32,7 +32,7 @@ pub struct Active {
 impl Active {
     /// Computes the ring of the home region.
     #[must_use]
-    pub fn new(layout: Layout, cluster: &ClusterConfig) -> Arc<Self> {
+    pub(crate) fn new(layout: Layout, cluster: &ClusterConfig) -> Arc<Self> {
         let ring = layout.ring(cluster);
         Arc::new(Self { id: layout.id(), layout, ring })
     }
@@ -278,20 +278,20 @@ impl Rings {
 
     /// Returns `true` if the node owns the position under any layout that writes need.
     #[must_use]
-    pub fn owns(&self, node: &NodeId, at: Position) -> bool {
+    pub(crate) fn owns(&self, node: &NodeId, at: Position) -> bool {
         self.writing(at.slice()).iter().any(|active| active.ring.preference_list(at).primaries().contains(node))
     }
 
     /// Returns `true` if the node owns the position under the newest layout.
     #[must_use]
-    pub fn will_own(&self, node: &NodeId, at: Position) -> bool {
+    pub(crate) fn will_own(&self, node: &NodeId, at: Position) -> bool {
         self.ring().preference_list(at).primaries().contains(node)
     }
 
     /// Returns `true` if the node has owned the position under every layout from `since` on. Returns `false` if `since`
     /// is no longer known.
     #[must_use]
-    pub fn keeps(&self, node: &NodeId, since: LayoutId, at: Position) -> bool {
+    pub(crate) fn keeps(&self, node: &NodeId, since: LayoutId, at: Position) -> bool {
         let Some(first) = self.chain.iter().position(|active| active.id == since) else { return false };
         self.chain[first..].iter().all(|active| active.ring.preference_list(at).primaries().contains(node))
     }
@@ -300,7 +300,7 @@ impl Rings {
     /// all it owned under each layout in between. That requires that it has lost no range that it gained in between,
     /// since it may never have pulled that range.
     #[must_use]
-    pub fn loses_no_gain(&self, node: &NodeId, since: LayoutId, slice: Slice) -> bool {
+    pub(crate) fn loses_no_gain(&self, node: &NodeId, since: LayoutId, slice: Slice) -> bool {
         let Some(first) = self.chain.iter().position(|active| active.id == since) else { return false };
         let before_newest = &self.chain[first..self.chain.len() - 1];
         self.cuts(slice).into_iter().filter(|at| !self.will_own(node, *at)).all(|at| {
@@ -311,20 +311,20 @@ impl Rings {
 
     /// Returns `true` if the node owns part of the slice under the newest layout.
     #[must_use]
-    pub fn will_own_any(&self, node: &NodeId, slice: Slice) -> bool {
+    pub(crate) fn will_own_any(&self, node: &NodeId, slice: Slice) -> bool {
         self.cuts(slice).into_iter().any(|at| self.will_own(node, at))
     }
 
     /// Returns `true` if `other` routes the slice differently.
     #[must_use]
-    pub fn differs(&self, other: &Self, slice: Slice) -> bool {
+    pub(crate) fn differs(&self, other: &Self, slice: Slice) -> bool {
         let point = |rings: &Self| (rings.id, rings.reading[slice_index(slice)], rings.writing[slice_index(slice)]);
         point(self) != point(other)
     }
 
     /// Returns `true` if the layout is in the chain.
     #[must_use]
-    pub fn knows(&self, id: LayoutId) -> bool {
+    pub(crate) fn knows(&self, id: LayoutId) -> bool {
         self.chain.iter().any(|active| active.id == id)
     }
 
@@ -332,14 +332,14 @@ impl Rings {
     /// other owner and the node has lost its data (`is_synced` is false), returns the newest, whose owners hold the
     /// later writes.
     #[must_use]
-    pub fn source_layout(&self, slice: Slice, to: &NodeId, is_synced: bool) -> &Active {
+    pub(crate) fn source_layout(&self, slice: Slice, to: &NodeId, is_synced: bool) -> &Active {
         let reading = self.reading(slice);
         if reading.ring.owners().iter().all(|owner| owner.node == *to) && !is_synced { self.newest() } else { reading }
     }
 
     /// Returns the version that serves reads of a slice.
     #[must_use]
-    pub fn reads_under(&self, slice: Slice) -> u64 {
+    pub(crate) fn reads_under(&self, slice: Slice) -> u64 {
         self.reading[slice_index(slice)]
     }
 
@@ -365,7 +365,7 @@ impl Rings {
     /// Returns `true` if a new quorum may miss what an old quorum holds, so that remaining owners must pull too: the
     /// replication or the set of regions changes, or fewer nodes than replicas are left.
     #[must_use]
-    pub fn shrinks(&self, at: Position) -> bool {
+    pub(crate) fn shrinks(&self, at: Position) -> bool {
         self.shrinks_since(self.reading(at.slice()), at)
     }
 
@@ -396,7 +396,7 @@ impl Rings {
     /// own it and holds what it has owned under every layout from `since` on. A version that writes no longer need
     /// transfers nothing, because its owners may hold data that was deleted long ago.
     #[must_use]
-    pub fn transfers(
+    pub(crate) fn transfers(
         &self,
         source: &NodeId,
         under: u64,
@@ -439,7 +439,7 @@ impl Rings {
 
     /// Returns a hash of everything that routing depends on.
     #[must_use]
-    pub const fn hash(&self) -> u64 {
+    pub(crate) const fn hash(&self) -> u64 {
         self.hash
     }
 }

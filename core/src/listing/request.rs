@@ -28,6 +28,7 @@ pub enum Scope {
 /// What a request reads.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Target {
+    /// Keys, in the order of the scope.
     Keys(Scope),
     /// A node's change log, in the shard that has the slice.
     Log(NodeId, LogQuery),
@@ -36,7 +37,9 @@ pub enum Target {
 /// A request of a walk to the shard of one slice: see [`crate::shard::Shard::list_sorted`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SortedRequest {
+    /// The page that is requested.
     pub page: ListRequest,
+    /// The rows from which the page is read.
     pub target: Target,
 }
 
@@ -92,7 +95,7 @@ impl ListPage {
 
 /// The number and size of the keys that one response has read.
 #[derive(Clone, Copy, Debug, Default)]
-pub struct ReadBudget {
+pub(crate) struct ReadBudget {
     rows: u32,
     bytes: u32,
 }

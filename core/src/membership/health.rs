@@ -6,7 +6,7 @@
 use core::time::Duration;
 
 /// The worst local health score. At this score, intervals and timeouts are nine times as long.
-pub const LOCAL_HEALTH_WORST: u8 = 8;
+pub(crate) const LOCAL_HEALTH_WORST: u8 = 8;
 
 /// A score from 0 (healthy) to [`LOCAL_HEALTH_WORST`].
 #[derive(Clone, Debug, Default)]

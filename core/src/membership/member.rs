@@ -16,7 +16,7 @@ pub const INCARNATION_MAX: u64 = 1 << 62;
 /// The maximum distance by which an update may be ahead of the last known incarnation (0 for an unknown member). A
 /// correct member advances by one at a time. Updates beyond this are ignored, so that one malicious message cannot
 /// exhaust a member's incarnations.
-pub const INCARNATION_JUMP_MAX: u64 = 1 << 32;
+pub(crate) const INCARNATION_JUMP_MAX: u64 = 1 << 32;
 
 /// The state of a member, in ascending order of precedence within one incarnation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -133,20 +133,20 @@ impl Member {
     /// Returns the region that the member announces, or `None` if that is not a valid name. Once the member is an owner,
     /// the layout decides instead.
     #[must_use]
-    pub fn region(&self) -> Option<Region> {
+    pub(crate) fn region(&self) -> Option<Region> {
         self.tags.get(Self::REGION_TAG).map_or_else(|| Some(Region::default()), |name| Region::new(name).ok())
     }
 
     /// Returns whether this record is newer than `other`: by incarnation, then by state. The order is total, so members
     /// that received the same updates agree, regardless of the order of arrival.
     #[must_use]
-    pub fn supersedes(&self, other: &Self) -> bool {
+    pub(crate) fn supersedes(&self, other: &Self) -> bool {
         self.version() > other.version()
     }
 
     /// Returns the version, which decides precedence between records.
     #[must_use]
-    pub const fn version(&self) -> Version {
+    pub(crate) const fn version(&self) -> Version {
         Version { incarnation: self.incarnation, state: self.state }
     }
 
@@ -161,7 +161,7 @@ impl Member {
     }
 
     /// Validates the bounds, and that the fields are consistent.
-    pub fn check(&self) -> Result<(), MemberError> {
+    pub(crate) fn check(&self) -> Result<(), MemberError> {
         let node = || self.node.clone();
         if self.incarnation > INCARNATION_MAX {
             return Err(MemberError::Incarnation { node: node(), incarnation: self.incarnation });
@@ -203,7 +203,7 @@ pub struct MemberEntry {
     /// The record, as it is gossiped.
     pub member: Arc<Member>,
     /// The source of the state: the member itself if it is alive, stopped or has left, otherwise the accuser.
-    pub by: NodeId,
+    pub(crate) by: NodeId,
     /// The time at which this node adopted the state.
     pub since: Time,
     /// The time of the last message directly from the member. `None` if this process has received none.

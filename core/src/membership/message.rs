@@ -9,13 +9,13 @@ use super::member::{INCARNATION_MAX, Member, MemberEntry, MemberError, State, Ve
 use crate::id::NodeId;
 
 /// The maximum number of updates piggybacked on one message, not counting the one about its receiver.
-pub const PIGGYBACK_UPDATES_MAX: usize = 16;
+pub(crate) const PIGGYBACK_UPDATES_MAX: usize = 16;
 /// The maximum size of the updates piggybacked on one message. The first update is always included.
-pub const PIGGYBACK_BYTES_MAX: usize = 8 * 1_024;
+pub(crate) const PIGGYBACK_BYTES_MAX: usize = 8 * 1_024;
 /// The maximum number of members in one push/pull message. Longer lists are split.
-pub const SYNC_MEMBERS_MAX: usize = 256;
+pub(crate) const SYNC_MEMBERS_MAX: usize = 256;
 /// The maximum size of the records in one push/pull message. The first record is always included.
-pub const SYNC_BYTES_MAX: usize = 64 * 1_024;
+pub(crate) const SYNC_BYTES_MAX: usize = 64 * 1_024;
 
 /// A membership update: a member record and its source.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -29,20 +29,20 @@ pub struct MemberUpdate {
 
 /// The version that the sender holds of one member.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct DigestEntry {
+pub(crate) struct DigestEntry {
     /// The member.
-    pub node: NodeId,
+    pub(crate) node: NodeId,
     /// The version of its record.
-    pub version: Version,
+    pub(crate) version: Version,
 }
 
 /// The first message of a push/pull sync. Its size does not depend on the size of the cluster.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Summary {
     /// The sender's own record, so that the first message introduces a new or returning member.
-    pub sender: Arc<Member>,
+    pub(crate) sender: Arc<Member>,
     /// The checksum of the sender's member list. Equal lists have equal checksums.
-    pub checksum: u64,
+    pub(crate) checksum: u64,
 }
 
 /// The response to a [`Summary`] whose checksum differs: the sender's versions of the members in the name range
@@ -50,13 +50,13 @@ pub struct Summary {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Digest {
     /// The sender's own record, so that the first message introduces a new or returning member.
-    pub sender: Arc<Member>,
+    pub(crate) sender: Arc<Member>,
     /// The exclusive start of the range. Unbounded if `None`.
-    pub after: Option<NodeId>,
+    pub(crate) after: Option<NodeId>,
     /// The inclusive end of the range. Unbounded if `None`.
-    pub upto: Option<NodeId>,
+    pub(crate) upto: Option<NodeId>,
     /// The versions in ascending order of name, at most [`SYNC_MEMBERS_MAX`].
-    pub entries: Vec<DigestEntry>,
+    pub(crate) entries: Vec<DigestEntry>,
 }
 
 /// A message of the membership protocol. All except those of a push/pull sync carry piggybacked updates.
@@ -160,7 +160,7 @@ pub enum MessageError {
 impl MembershipMessage {
     /// Returns the updates that the message carries.
     #[must_use]
-    pub fn claims(&self) -> &[MemberUpdate] {
+    pub(crate) fn claims(&self) -> &[MemberUpdate] {
         match self {
             Self::Ping { claims, .. }
             | Self::Ack { claims, .. }
@@ -173,7 +173,7 @@ impl MembershipMessage {
     }
 
     /// Validates all limits. Any message that passes is safe to handle.
-    pub fn check(&self, from: &NodeId) -> Result<(), MessageError> {
+    pub(crate) fn check(&self, from: &NodeId) -> Result<(), MessageError> {
         let claims_max = match self {
             Self::Records { wanted, .. } => {
                 at_most("wanted members", wanted.len(), SYNC_MEMBERS_MAX)?;
@@ -208,7 +208,7 @@ fn check_sender(sender: &Member, from: &NodeId) -> Result<(), MessageError> {
 impl MemberUpdate {
     /// Creates a member's update about itself.
     #[must_use]
-    pub fn own(member: impl Into<Arc<Member>>) -> Self {
+    pub(crate) fn own(member: impl Into<Arc<Member>>) -> Self {
         let member = member.into();
         Self { by: member.node.clone(), member }
     }

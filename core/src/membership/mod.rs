@@ -50,16 +50,13 @@ use alloc::vec::Vec;
 use core::time::Duration;
 
 pub use effects::{Change, ChangeCause, ChangeKind, Effects};
-pub use health::LOCAL_HEALTH_WORST;
-pub use member::{INCARNATION_JUMP_MAX, INCARNATION_MAX, Member, MemberEntry, MemberError, State, Version};
-pub use message::{
-    Digest, DigestEntry, MemberUpdate, MembershipMessage, MessageError, PIGGYBACK_BYTES_MAX, PIGGYBACK_UPDATES_MAX,
-    SYNC_BYTES_MAX, SYNC_MEMBERS_MAX, Summary,
-};
+
+pub use member::{INCARNATION_MAX, Member, MemberEntry, MemberError, State, Version};
+pub use message::{Digest, MemberUpdate, MembershipMessage, MessageError, Summary};
+
 pub use roster::Counts;
 pub use rumor::Rumor;
 pub(crate) use rumor::sends_max;
-#[cfg(feature = "inspection")]
 pub use suspicion::log2_fixed;
 
 use crate::config::Timing;
@@ -271,7 +268,7 @@ impl Membership {
 
     /// Probes a member immediately because a request to it failed. The failure itself raises no suspicion. Does nothing
     /// if the member was heard from within the last probe interval, or is not alive.
-    pub fn note_failure(&mut self, now: Time, node: &NodeId, out: &mut Effects) {
+    pub(crate) fn note_failure(&mut self, now: Time, node: &NodeId, out: &mut Effects) {
         if self.stage == Stage::Gone {
             return;
         }
@@ -299,7 +296,7 @@ impl Membership {
     }
 
     /// Announces that this node's store has a new actor and boot number.
-    pub fn renew(&mut self, now: Time, actor: ActorId, boot: u64, out: &mut Effects) {
+    pub(crate) fn renew(&mut self, now: Time, actor: ActorId, boot: u64, out: &mut Effects) {
         self.members.update_own(|own| (own.actor, own.boot) = (actor, boot));
         if self.stage == Stage::Gone {
             return;
@@ -316,7 +313,7 @@ impl Membership {
 
     /// Announces a graceful shutdown to all present members. The node counts as dead but keeps its share of the ring.
     /// No messages are sent or handled afterwards.
-    pub fn stop(&mut self, now: Time, out: &mut Effects) {
+    pub(crate) fn stop(&mut self, now: Time, out: &mut Effects) {
         self.depart(now, State::Dead, out);
     }
 
@@ -372,13 +369,13 @@ impl Membership {
 
     /// Returns a counter of changes to the list. While it is unchanged, so are the members, their states and actors.
     #[must_use]
-    pub const fn revision(&self) -> u64 {
+    pub(crate) const fn revision(&self) -> u64 {
         self.members.revision()
     }
 
     /// Returns whether `node` left permanently with this store and has not returned.
     #[must_use]
-    pub fn has_left(&self, node: &NodeId, store: ActorId) -> bool {
+    pub(crate) fn has_left(&self, node: &NodeId, store: ActorId) -> bool {
         let entry = self.member(node).map(|entry| &entry.member);
         entry.is_some_and(|member| member.state == State::Left && member.actor == store)
     }
@@ -402,7 +399,7 @@ impl Membership {
 
     /// Returns true if more updates are queued than a message carries.
     pub(crate) fn is_congested(&self) -> bool {
-        self.rumors.len() > PIGGYBACK_UPDATES_MAX
+        self.rumors.len() > message::PIGGYBACK_UPDATES_MAX
     }
 
     /// Returns the number of members in each state.

@@ -43,7 +43,7 @@ impl Arcs {
     ///
     /// # Panics
     /// Panics if it starts before the last one ends.
-    pub fn push(&mut self, range: PositionRange) {
+    pub(crate) fn push(&mut self, range: PositionRange) {
         if let Some(before) = self.0.last_mut() {
             assert!(before.last < range.first && range.first <= range.last, "ranges must be pushed in order");
             if before.last.next() == range.first {
@@ -56,19 +56,19 @@ impl Arcs {
 
     /// Returns the ranges, in order.
     #[must_use]
-    pub fn ranges(&self) -> &[PositionRange] {
+    pub(crate) fn ranges(&self) -> &[PositionRange] {
         &self.0
     }
 
     /// Returns `true` if the arcs contain the position.
     #[must_use]
-    pub fn contains(&self, at: Position) -> bool {
+    pub(crate) fn contains(&self, at: Position) -> bool {
         let index = self.0.partition_point(|range| range.last < at);
         self.0.get(index).is_some_and(|range| range.first <= at)
     }
 
     /// Returns the intersection of the arcs with `range`, in order.
-    pub fn within(&self, range: PositionRange) -> impl Iterator<Item = PositionRange> {
+    pub(crate) fn within(&self, range: PositionRange) -> impl Iterator<Item = PositionRange> {
         let index = self.0.partition_point(|arc| arc.last < range.first);
         self.0[index..]
             .iter()

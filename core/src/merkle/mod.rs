@@ -39,6 +39,6 @@ pub const ARITY: u16 = 16;
 /// Levels below the root. The last one has the leaves.
 pub const DEPTH: u8 = 3;
 /// Leaves of one slice.
-pub const LEAVES: u16 = ARITY.pow(3);
+pub(crate) const LEAVES: u16 = ARITY.pow(3);
 /// A tree node with at most this many entries is listed directly, which is cheaper than sending its children's digests.
 pub const LISTED_AT_ONCE: u64 = 8;

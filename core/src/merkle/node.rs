@@ -32,13 +32,14 @@ pub struct NoSuchNode {
 
 impl TreeNode {
     /// The root.
-    pub const ROOT: Self = Self { level: 0, index: 0 };
+    pub(crate) const ROOT: Self = Self { level: 0, index: 0 };
 
     /// Returns the leaf with this index.
     ///
     /// # Errors
     /// Returns `NoSuchNode` if the index is not below [`LEAVES`].
-    pub fn leaf(index: u16) -> Result<Self, NoSuchNode> {
+    #[cfg(test)]
+    pub(crate) fn leaf(index: u16) -> Result<Self, NoSuchNode> {
         Self::try_from((DEPTH, index))
     }
 
@@ -52,7 +53,7 @@ impl TreeNode {
 
     /// Returns the node that covers exactly these positions of a slice; `None` if there is no such node.
     #[must_use]
-    pub fn of_range(range: PositionRange, slice: Slice) -> Option<Self> {
+    pub(crate) fn of_range(range: PositionRange, slice: Slice) -> Option<Self> {
         let leaf = Self::leaf_at(range.first);
         (0..=DEPTH).map(|level| leaf.above(level)).find(|node| node.range(slice) == range)
     }
@@ -71,7 +72,7 @@ impl TreeNode {
 
     /// Returns `true` if the node is a leaf.
     #[must_use]
-    pub const fn is_leaf(self) -> bool {
+    pub(crate) const fn is_leaf(self) -> bool {
         self.level == DEPTH
     }
 
@@ -81,7 +82,7 @@ impl TreeNode {
     }
 
     /// Returns the children in order; a leaf has none.
-    pub fn children(self) -> impl Iterator<Item = Self> {
+    pub(crate) fn children(self) -> impl Iterator<Item = Self> {
         let count = if self.is_leaf() { 0 } else { ARITY };
         (0..count).map(move |child| Self { level: self.level + 1, index: self.index * ARITY + child })
     }

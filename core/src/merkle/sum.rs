@@ -12,7 +12,7 @@ use crate::id::Key;
 pub struct Sum {
     /// The sum of the hashes.
     #[serde(with = "fixed")]
-    pub hash: u128,
+    pub(crate) hash: u128,
     /// The number of entries.
     pub count: u64,
 }
@@ -40,13 +40,13 @@ impl Sum {
 
     /// Returns `true` if there are no entries.
     #[must_use]
-    pub const fn is_empty(self) -> bool {
+    pub(crate) const fn is_empty(self) -> bool {
         self.count == 0
     }
 
     /// Subtracts `part`. Returns `None` if it cannot be part of this sum.
     #[must_use]
-    pub fn without(self, part: Self) -> Option<Self> {
+    pub(crate) fn without(self, part: Self) -> Option<Self> {
         let count = self.count.checked_sub(part.count)?;
         let rest = Self { hash: self.hash.wrapping_sub(part.hash), count };
         (count > 0 || rest.hash == 0).then_some(rest)

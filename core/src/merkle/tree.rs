@@ -17,7 +17,7 @@ const _: () = assert!(Root::LEAVES == LEAVES, "a branch for each level");
 #[error("leaf {leaf} does not hold the entry to remove")]
 pub struct Mismatch {
     /// The number of the leaf.
-    pub leaf: u16,
+    pub(crate) leaf: u16,
 }
 
 /// A Merkle tree. Equal trees have equal entries.
@@ -30,13 +30,13 @@ pub struct Tree {
 impl Tree {
     /// Returns the sum of the entries below a node.
     #[must_use]
-    pub fn sum(&self, node: TreeNode) -> Sum {
+    pub(crate) fn sum(&self, node: TreeNode) -> Sum {
         let first_leaf = node.index() * ARITY.pow(u32::from(DEPTH - node.level()));
         self.root.sum_below(node.level(), first_leaf)
     }
 
     /// Visits the non-empty leaves in order.
-    pub fn each_leaf(&self, mut visit: impl FnMut(u16, Sum)) {
+    pub(crate) fn each_leaf(&self, mut visit: impl FnMut(u16, Sum)) {
         self.root.each_leaf(0, &mut visit);
     }
 
@@ -64,7 +64,7 @@ impl Tree {
     ///
     /// # Errors
     /// Propagates the error of `rows`.
-    pub fn sum_on<E>(
+    pub(crate) fn sum_on<E>(
         &self,
         node: TreeNode,
         slice: Slice,

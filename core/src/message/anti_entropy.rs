@@ -56,7 +56,7 @@ pub struct NodeDigests {
     /// The parent node, which is not a leaf.
     pub node: TreeNode,
     /// Bitmap of its non-empty children, with the first child in the lowest bit.
-    pub occupied: u16,
+    pub(crate) occupied: u16,
     /// The digests of the non-empty children, in order.
     pub digests: Vec<Digest>,
 }
@@ -65,9 +65,9 @@ pub struct NodeDigests {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Listing {
     /// The first position.
-    pub first: Position,
+    pub(crate) first: Position,
     /// The last position.
-    pub last: Position,
+    pub(crate) last: Position,
     /// The entries, ordered by position.
     pub entries: Vec<Entry>,
 }
@@ -77,9 +77,9 @@ pub struct Listing {
 pub struct Entry {
     /// The position.
     #[serde(with = "fixed")]
-    pub at: Position,
+    pub(crate) at: Position,
     /// The digest of all entries there.
-    pub digest: Digest,
+    pub(crate) digest: Digest,
 }
 
 /// A position at which two stores differ.
@@ -87,11 +87,11 @@ pub struct Entry {
 pub struct Difference {
     /// The position.
     #[serde(with = "fixed")]
-    pub at: Position,
+    pub(crate) at: Position,
     /// The initiator's digest.
-    pub asker: Digest,
+    pub(crate) asker: Digest,
     /// The responder's digest.
-    pub answerer: Digest,
+    pub(crate) answerer: Digest,
 }
 
 /// An anti-entropy response.
@@ -126,7 +126,7 @@ pub enum AntiEntropyResponse {
 
 impl NodeDigests {
     /// Returns the digest of every child, including the empty ones.
-    pub fn children(&self) -> impl Iterator<Item = (TreeNode, Digest)> {
+    pub(crate) fn children(&self) -> impl Iterator<Item = (TreeNode, Digest)> {
         let mut digests = self.digests.iter().copied();
         self.node.children().zip(0..ARITY).map(move |(child, bit)| {
             let digest = if self.occupied & (1 << bit) == 0 { None } else { digests.next() };
@@ -138,7 +138,7 @@ impl NodeDigests {
 impl Listing {
     /// Returns the range that the listing covers.
     #[must_use]
-    pub const fn range(&self) -> PositionRange {
+    pub(crate) const fn range(&self) -> PositionRange {
         PositionRange { first: self.first, last: self.last }
     }
 

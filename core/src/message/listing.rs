@@ -48,38 +48,38 @@ pub enum ListMessage {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ListFilter {
     /// The key prefix.
-    pub prefix: String,
+    pub(crate) prefix: String,
     /// Set if the values are requested too.
-    pub values: bool,
+    pub(crate) values: bool,
     /// Most rows to read for the response.
-    pub rows_max: u32,
+    pub(crate) rows_max: u32,
 }
 
 /// A part of a slice with the same owners throughout.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ListPart {
     /// Its first position.
-    pub first: Position,
+    pub(crate) first: Position,
     /// Its last position.
-    pub last: Position,
+    pub(crate) last: Position,
     /// Another owner's sum for this part. An owner with the same sum lists nothing.
-    pub known: Option<Sum>,
+    pub(crate) known: Option<Sum>,
 }
 
 /// One owner's response to a list request.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ListResponse {
     /// One entry per scanned part, in request order. The last one may be incomplete.
-    pub parts: Vec<Listed>,
+    pub(crate) parts: Vec<Listed>,
     /// Rows that were read.
-    pub rows: u32,
+    pub(crate) rows: u32,
     /// Bytes that were read.
-    pub bytes: u32,
+    pub(crate) bytes: u32,
 }
 
 /// The objects of one part.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Listed {
+pub(crate) enum Listed {
     /// The part matches the sum in the request.
     Same,
     /// The part's objects.
@@ -144,7 +144,7 @@ impl ListResponse {
 impl ListPart {
     /// Returns the part's positions.
     #[must_use]
-    pub const fn range(&self) -> PositionRange {
+    pub(crate) const fn range(&self) -> PositionRange {
         PositionRange { first: self.first, last: self.last }
     }
 }

@@ -154,30 +154,30 @@ pub enum StrongMessage {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct StrongReplicaState {
     /// The group that it belongs to.
-    pub group: GroupId,
+    pub(crate) group: GroupId,
     /// The last entry of its log.
-    pub last: LogId,
+    pub(crate) last: LogId,
     /// The applied revision. Later entries of the log may hold further changes.
-    pub revision: Revision,
+    pub(crate) revision: Revision,
     /// The group's leader, if the replica has heard from it recently and the group has served clients.
-    pub leader: Option<NodeId>,
+    pub(crate) leader: Option<NodeId>,
 }
 
 /// One page of a snapshot: rows of the strong keys in order, plus updates to rows of earlier pages.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SnapshotPage {
     /// The group.
-    pub group: GroupId,
+    pub(crate) group: GroupId,
     /// The member that receives the snapshot.
-    pub seat: RaftMemberId,
+    pub(crate) seat: RaftMemberId,
     /// The snapshot id.
-    pub snapshot: u64,
+    pub(crate) snapshot: u64,
     /// The page number, from 0.
-    pub number: u32,
+    pub(crate) number: u32,
     /// The rows, without their generation; `None` removes one.
-    pub rows: Vec<(Bytes, Option<Bytes>)>,
+    pub(crate) rows: Vec<(Bytes, Option<Bytes>)>,
     /// Set on the last page.
-    pub is_last: bool,
+    pub(crate) is_last: bool,
 }
 
 impl StrongMessage {

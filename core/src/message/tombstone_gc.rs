@@ -15,7 +15,7 @@ use crate::limits;
 use crate::time::WallTime;
 
 /// A digest of the live dots of an arc's keys: 16 bytes of SHA-256.
-pub type ArcDigest = [u8; 16];
+pub(crate) type ArcDigest = [u8; 16];
 
 /// A message of the tombstone garbage collection protocol.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -112,9 +112,9 @@ pub enum TombstoneGcMessage {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SealedStore {
     /// The store's GC watermark.
-    pub floor: GcWatermark,
+    pub(crate) floor: GcWatermark,
     /// Set if it holds hints. A sealed store without hints will never hold one below the seal.
-    pub hints: bool,
+    pub(crate) hints: bool,
 }
 
 impl TombstoneGcMessage {

@@ -249,6 +249,7 @@ pub enum BroadcastSendError {
 #[derive(Clone, Debug)]
 pub struct ShardEvent(pub ToShard);
 
+/// The content of a [`ShardEvent`].
 #[derive(Clone, Debug)]
 pub enum ToShard {
     /// A new routing snapshot, to be used from now on.
@@ -258,7 +259,12 @@ pub enum ToShard {
     /// This store joins another cluster, so it may lack data.
     Entered,
     /// This store has a new actor, under which it issues dots from now on. It may lack data.
-    Reborn { actor: ActorId, boot: u64 },
+    Reborn {
+        /// The new actor.
+        actor: ActorId,
+        /// The number of the current start.
+        boot: u64,
+    },
     /// This store turned out to be a stale copy, and minted this actor. The last such event is repeated at every start,
     /// because a crash may have undone its effect.
     FoundStale(ActorId),
@@ -269,7 +275,7 @@ pub enum ToShard {
 pub struct NodeEvent(pub(crate) FromShard);
 
 #[derive(Clone, Debug)]
-pub enum FromShard {
+pub(crate) enum FromShard {
     /// The store durably holds everything that this node owns of a slice under this layout.
     Synced { cluster: ClusterId, actor: ActorId, slice: Slice, layout: LayoutId, objects: u64 },
     /// These slices (a bitmask) are no longer read under a layout older than this one.
@@ -319,7 +325,7 @@ pub struct RoutingSnapshot {
 
 /// The id and the secret of a cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
-pub struct Identity {
+pub(crate) struct Identity {
     pub(crate) cluster: ClusterId,
     pub(crate) secret: [u8; 32],
 }

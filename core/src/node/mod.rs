@@ -55,10 +55,11 @@ use self::copies::CopyGuard;
 pub use self::copies::fork;
 use self::departure::Departure;
 use self::group::GroupState;
+pub use self::interface::ToShard;
 pub use self::interface::{
     BroadcastSendError, Input, JoinError, LayoutRequest, NodeEvent, Output, RoutingSnapshot, ShardEvent, Start,
 };
-pub use self::interface::{FromShard, Identity, ToShard};
+pub(crate) use self::interface::{FromShard, Identity};
 use self::join::Joining;
 use self::layout_requests::Wanted;
 use self::layouts::Layouts;

@@ -125,11 +125,6 @@ impl<S: Storage> Node<S> {
         self.departure.slices_handed_off()
     }
 
-    /// Returns the layout that these changes would lead to, and the data that would move.
-    pub fn plan(&self, changes: &[Change]) -> Result<(Layout, Plan), ChangeError> {
-        Ok(self.plan_all(&changes.to_vec().into())?)
-    }
-
     /// Like [`Self::plan`], for changes that may include the replication and the regions.
     pub fn plan_all(&self, changes: &ChangeSet) -> Result<(Layout, Plan), PlanError> {
         let (history, cluster) = (self.layouts.history(), &self.context.start.config.cluster);
@@ -152,7 +147,7 @@ impl<S: Storage> Node<S> {
         let (layout, changes) =
             (self.layouts.newest(), layout_requests::not_yet_applied(self.layouts.history(), changes));
         let changes = self.peer_stores.with_readmissions(&self.membership, layout, &changes);
-        layout.forced_at(Some(self.id()), &changes, &self.context.start.config.cluster)
+        layout.forced(Some(self.id()), &changes, &self.context.start.config.cluster)
     }
 
     /// Yields the owners, live or not, that are known to have replaced the store that the layout names.

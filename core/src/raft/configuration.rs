@@ -32,12 +32,12 @@ impl RaftConfiguration {
     }
 
     /// Returns the learners.
-    pub fn learners(&self) -> impl Iterator<Item = (RaftMemberId, &NodeId)> {
+    pub(crate) fn learners(&self) -> impl Iterator<Item = (RaftMemberId, &NodeId)> {
         self.learners.iter().map(|(member_id, node)| (*member_id, node))
     }
 
     /// Returns every member once.
-    pub fn all(&self) -> impl Iterator<Item = (RaftMemberId, &NodeId)> {
+    pub(crate) fn all(&self) -> impl Iterator<Item = (RaftMemberId, &NodeId)> {
         let is_new = |(member_id, _): &(&RaftMemberId, &NodeId)| !self.voters.contains_key(*member_id);
         let outgoing = self.outgoing.iter().flatten().filter(is_new);
         let learners = self.learners.iter().filter(move |(member_id, _)| !self.may_vote(**member_id));
@@ -46,7 +46,7 @@ impl RaftConfiguration {
 
     /// Returns the number of members.
     #[must_use]
-    pub fn len(&self) -> usize {
+    pub(crate) fn len(&self) -> usize {
         self.all().count()
     }
 
@@ -58,7 +58,7 @@ impl RaftConfiguration {
 
     /// Returns whether there is exactly one voter and no other member.
     #[must_use]
-    pub fn is_single(&self) -> bool {
+    pub(crate) fn is_single(&self) -> bool {
         self.voters.len() == 1 && self.outgoing.is_none() && self.learners.is_empty()
     }
 
@@ -66,12 +66,6 @@ impl RaftConfiguration {
     #[must_use]
     pub fn node(&self, member_id: RaftMemberId) -> Option<&NodeId> {
         self.all().find(|(other, _)| *other == member_id).map(|(_, node)| node)
-    }
-
-    /// Returns the member on a node, if any. If there are two, returns the one that will remain.
-    #[must_use]
-    pub fn of_node(&self, node: &NodeId) -> Option<RaftMemberId> {
-        self.all().find(|(_, other)| *other == node).map(|(member_id, _)| member_id)
     }
 
     /// Returns whether the member is a voter, incoming or outgoing.
@@ -83,7 +77,7 @@ impl RaftConfiguration {
 
     /// Returns whether this is a joint configuration.
     #[must_use]
-    pub const fn is_joint(&self) -> bool {
+    pub(crate) const fn is_joint(&self) -> bool {
         self.outgoing.is_some()
     }
 
@@ -98,7 +92,7 @@ impl RaftConfiguration {
     }
 
     /// Returns the highest index that a quorum has reached.
-    pub fn quorum_index(&self, reached: impl Fn(RaftMemberId) -> Index) -> Index {
+    pub(crate) fn quorum_index(&self, reached: impl Fn(RaftMemberId) -> Index) -> Index {
         let of_majority = |voters: &SortedMap<RaftMemberId, NodeId>| {
             let mut all: Vec<Index> = voters.keys().map(|member_id| reached(*member_id)).collect();
             all.sort_unstable_by(|one, other| other.cmp(one));
@@ -117,7 +111,7 @@ impl RaftConfiguration {
 
     /// Returns this configuration with a learner removed.
     #[must_use]
-    pub fn without_learner(&self, member_id: RaftMemberId) -> Self {
+    pub(crate) fn without_learner(&self, member_id: RaftMemberId) -> Self {
         let mut configuration = self.clone();
         configuration.learners.remove(&member_id);
         configuration
@@ -125,7 +119,7 @@ impl RaftConfiguration {
 
     /// Enters joint consensus with the new `voters`. Learners among them are promoted.
     #[must_use]
-    pub fn enter_joint(&self, voters: SortedMap<RaftMemberId, NodeId>) -> Self {
+    pub(crate) fn enter_joint(&self, voters: SortedMap<RaftMemberId, NodeId>) -> Self {
         let mut learners = self.learners.clone();
         learners.retain(|member_id, _| !voters.contains_key(member_id));
         Self { voters, outgoing: Some(self.voters.clone()), learners }
@@ -133,7 +127,7 @@ impl RaftConfiguration {
 
     /// Leaves joint consensus, so that the new voters decide alone.
     #[must_use]
-    pub fn leave_joint(&self) -> Self {
+    pub(crate) fn leave_joint(&self) -> Self {
         Self { outgoing: None, ..self.clone() }
     }
 }

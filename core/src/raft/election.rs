@@ -88,7 +88,7 @@ impl Raft {
     /// Returns the latest term in which this member can no longer be leader. A candidate may still win its current
     /// term.
     #[must_use]
-    pub const fn last_lost_term(&self) -> Term {
+    pub(crate) const fn last_lost_term(&self) -> Term {
         match &self.role {
             Role::Leader(_)
             | Role::Candidate(Candidacy { stage: ElectionStage::Election | ElectionStage::HandOver, .. }) => {

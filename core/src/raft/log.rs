@@ -38,7 +38,7 @@ impl Entry {
 
     /// Returns the approximate size in bytes.
     #[must_use]
-    pub fn bytes(&self) -> usize {
+    pub(crate) fn bytes(&self) -> usize {
         match &self.content {
             Payload::Empty => 8,
             Payload::Seats(configuration) => 64 * configuration.len(),
@@ -49,11 +49,11 @@ impl Entry {
 
 /// The log changes that have not been persisted yet.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Unsaved {
+pub(crate) struct Unsaved {
     /// The first new or replaced entry.
-    pub from: Index,
+    pub(crate) from: Index,
     /// The last persisted entry. Persisted entries beyond the end of the log must be deleted.
-    pub upto: Index,
+    pub(crate) upto: Index,
 }
 
 /// The log entries after the compaction point.
@@ -76,7 +76,7 @@ pub struct Log {
 impl Log {
     /// Creates a log from persisted entries.
     #[must_use]
-    pub fn new(start: LogId, configuration: RaftConfiguration, entries: Vec<Entry>) -> Self {
+    pub(crate) fn new(start: LogId, configuration: RaftConfiguration, entries: Vec<Entry>) -> Self {
         let configurations = Vec::from([(start.index, configuration)]);
         let offsets = VecDeque::new();
         let mut log = Self {
@@ -95,13 +95,13 @@ impl Log {
 
     /// Returns the last compacted entry.
     #[must_use]
-    pub const fn start(&self) -> LogId {
+    pub(crate) const fn start(&self) -> LogId {
         self.start
     }
 
     /// Returns the id of the last entry.
     #[must_use]
-    pub fn last(&self) -> LogId {
+    pub(crate) fn last(&self) -> LogId {
         let length = u64::try_from(self.entries.len()).expect("a length fits 64 bits");
         let term = self.entries.back().map_or(self.start.term, |entry| entry.term);
         LogId { term, index: Index(self.start.index.0 + length) }
@@ -109,20 +109,20 @@ impl Log {
 
     /// Returns the approximate size of all entries in bytes.
     #[must_use]
-    pub fn bytes(&self) -> usize {
+    pub(crate) fn bytes(&self) -> usize {
         self.bytes_after(self.start.index)
     }
 
     /// Returns the approximate size in bytes of the entries after `index`.
     #[must_use]
-    pub fn bytes_after(&self, index: Index) -> usize {
+    pub(crate) fn bytes_after(&self, index: Index) -> usize {
         let first = self.place(index.max(self.start.index).next()).and_then(|place| self.offsets.get(place));
         first.map_or(0, |offset| usize::try_from(self.end - offset).unwrap_or(usize::MAX))
     }
 
     /// Returns the lowest index after which the entries total at most `bytes`.
     #[must_use]
-    pub fn start_of_last(&self, bytes: usize) -> Index {
+    pub(crate) fn start_of_last(&self, bytes: usize) -> Index {
         let before = self.offsets.partition_point(|offset| self.end - offset > bytes as u64);
         Index(self.start.index.0 + before as u64)
     }
@@ -133,7 +133,7 @@ impl Log {
 
     /// Returns the entry at `index`, if the log has it.
     #[must_use]
-    pub fn get(&self, index: Index) -> Option<&Entry> {
+    pub(crate) fn get(&self, index: Index) -> Option<&Entry> {
         self.entries.get(self.place(index)?)
     }
 
@@ -150,7 +150,7 @@ impl Log {
     }
 
     /// Iterates over the entries from `index` on, with their indices.
-    pub fn from(&self, index: Index) -> impl Iterator<Item = (Index, &Entry)> {
+    pub(crate) fn from(&self, index: Index) -> impl Iterator<Item = (Index, &Entry)> {
         let first = index.max(self.start.index.next());
         let place = self.place(first).unwrap_or(0).min(self.entries.len());
         (first.0..=u64::MAX).map(Index).zip(self.entries.range(place..))
@@ -193,32 +193,32 @@ impl Log {
 
     /// Returns the effective configuration: the latest one in the log, committed or not (section 6).
     #[must_use]
-    pub fn configuration(&self) -> &RaftConfiguration {
+    pub(crate) fn configuration(&self) -> &RaftConfiguration {
         &self.configurations.last().expect("the initial configuration is always present").1
     }
 
     /// Returns the index of the effective configuration.
     #[must_use]
-    pub fn configuration_index(&self) -> Index {
+    pub(crate) fn configuration_index(&self) -> Index {
         self.configurations.last().expect("the initial configuration is always present").0
     }
 
     /// Returns the configuration as of `index`.
     #[must_use]
-    pub fn configuration_at(&self, index: Index) -> &RaftConfiguration {
+    pub(crate) fn configuration_at(&self, index: Index) -> &RaftConfiguration {
         let (first, later) = self.configurations.split_first().expect("the initial configuration is always present");
         later.iter().rfind(|(since, _)| *since <= index).map_or(&first.1, |(_, configuration)| configuration)
     }
 
     /// Returns the configuration as of `index`, followed by all later ones.
-    pub fn configurations_from(&self, index: Index) -> impl Iterator<Item = &RaftConfiguration> {
+    pub(crate) fn configurations_from(&self, index: Index) -> impl Iterator<Item = &RaftConfiguration> {
         let later =
             self.configurations.iter().filter(move |(since, _)| *since > index).map(|(_, configuration)| configuration);
         core::iter::once(self.configuration_at(index)).chain(later)
     }
 
     /// Returns the changes since the last call, which the caller must then persist.
-    pub fn take_unsaved(&mut self) -> Option<Unsaved> {
+    pub(crate) fn take_unsaved(&mut self) -> Option<Unsaved> {
         let from = self.unsaved.take()?;
         let last = self.last().index;
         let upto = core::mem::replace(&mut self.saved, last);
@@ -227,7 +227,8 @@ impl Log {
 
     /// Returns whether there are changes to persist.
     #[must_use]
-    pub const fn is_unsaved(&self) -> bool {
+    #[cfg(test)]
+    pub(crate) const fn is_unsaved(&self) -> bool {
         self.unsaved.is_some()
     }
 }

@@ -23,7 +23,7 @@ impl Index {
 
     /// Returns the previous index, saturating at 0.
     #[must_use]
-    pub const fn before(self) -> Self {
+    pub(crate) const fn before(self) -> Self {
         Self(self.0.saturating_sub(1))
     }
 }

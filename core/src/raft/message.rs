@@ -44,7 +44,7 @@ pub struct RequestVote {
     /// The candidate's term. In a pre-vote, the term that it would start.
     pub term: Term,
     /// The last entry of the candidate's log.
-    pub last: LogId,
+    pub(crate) last: LogId,
     /// The stage of the election.
     pub stage: ElectionStage,
 }
@@ -64,15 +64,15 @@ pub struct RequestVoteResponse {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AppendEntries {
     /// The leader's term.
-    pub term: Term,
+    pub(crate) term: Term,
     /// The entry that precedes the new ones (`prevLogIndex` and `prevLogTerm`).
     pub previous: LogId,
     /// The new entries. Empty in a heartbeat.
     pub entries: Vec<Entry>,
     /// The leader's commit index.
-    pub leader_commit: Index,
+    pub(crate) leader_commit: Index,
     /// The minimum `matchIndex`: the last entry that all members have. Logs may be compacted up to it.
-    pub everywhere: Index,
+    pub(crate) everywhere: Index,
     /// The leader's latest heartbeat round, which confirms leadership for read index. The response echoes it (thesis,
     /// 6.4).
     pub round: u64,
@@ -82,12 +82,12 @@ pub struct AppendEntries {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AppendEntriesResponse {
     /// The follower's current term.
-    pub term: Term,
+    pub(crate) term: Term,
     /// On success, the follower's last durable entry that is known to match the leader's. If the previous entry was
     /// missing, the index from which the leader should retry.
     pub matched: Result<Index, Index>,
     /// The round of the request.
     pub round: u64,
     /// False if the follower's disk is full.
-    pub has_room: bool,
+    pub(crate) has_room: bool,
 }

@@ -41,7 +41,8 @@ pub use self::configuration::RaftConfiguration;
 #[cfg(feature = "inspection")]
 pub(crate) use self::election::VoteRejection;
 use self::election::{Backoff, Candidacy};
-pub use self::log::{Entry, Log, Payload, Unsaved};
+pub(crate) use self::log::Unsaved;
+pub use self::log::{Entry, Log, Payload};
 pub use self::log_id::{Index, LogId, Term};
 pub use self::message::{
     AppendEntries, AppendEntriesResponse, ElectionStage, Message, RequestVote, RequestVoteResponse,
@@ -55,42 +56,42 @@ use crate::time::Time;
 
 /// A message to another member.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Outgoing {
+pub(crate) struct Outgoing {
     /// The receiver.
-    pub to: RaftMemberId,
+    pub(crate) to: RaftMemberId,
     /// The message.
-    pub message: Message,
+    pub(crate) message: Message,
     /// True if it may be sent only once the state at the time of its creation is durable.
-    pub after_disk: bool,
+    pub(crate) after_disk: bool,
 }
 
 /// A version of the persistent state that is durable, or being written.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct DurableVersion {
+pub(crate) struct DurableVersion {
     /// `currentTerm`, which implies the vote in that term.
-    pub term: Term,
+    pub(crate) term: Term,
     /// The last entry of the log.
-    pub last: LogId,
+    pub(crate) last: LogId,
 }
 
 /// The state that a member starts with.
 #[derive(Clone, Debug)]
-pub struct Start {
+pub(crate) struct Start {
     /// The member's id.
-    pub seat: RaftMemberId,
+    pub(crate) seat: RaftMemberId,
     /// The persisted `currentTerm`.
-    pub current_term: Term,
+    pub(crate) current_term: Term,
     /// The persisted `votedFor`.
-    pub voted_for: Option<RaftMemberId>,
+    pub(crate) voted_for: Option<RaftMemberId>,
     /// The persisted log.
-    pub log: Log,
+    pub(crate) log: Log,
     /// The last entry that the caller has applied.
-    pub applied: Index,
+    pub(crate) applied: Index,
 }
 
 /// The free space on a member's disk, which determines the entries that it accepts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum DiskSpace {
+pub(crate) enum DiskSpace {
     /// All entries are accepted.
     Free,
     /// Entries use up the reserve. The member reports this, and the leader sends only those that are worth the space.
@@ -173,7 +174,7 @@ impl Raft {
     }
 
     /// Handles a message from another member.
-    pub fn handle(&mut self, now: Time, from: RaftMemberId, message: Message) {
+    pub(crate) fn handle(&mut self, now: Time, from: RaftMemberId, message: Message) {
         match message {
             Message::RequestVote(request) => self.on_request_vote(now, from, request),
             Message::Vote(vote) => self.on_request_vote_response(now, from, vote),
@@ -184,7 +185,7 @@ impl Raft {
     }
 
     /// Runs the election or heartbeat timer if it is due. Spurious or early calls are harmless.
-    pub fn on_time(&mut self, now: Time) {
+    pub(crate) fn on_time(&mut self, now: Time) {
         if now < self.due {
             return;
         }
@@ -206,7 +207,7 @@ impl Raft {
     }
 
     /// Records that a state returned earlier by [`Self::state`] is durable.
-    pub fn on_durable(&mut self, now: Time, saved: DurableVersion) {
+    pub(crate) fn on_durable(&mut self, now: Time, saved: DurableVersion) {
         let was_persisting_term = self.is_persisting_term();
         self.durable.term = self.durable.term.max(saved.term);
         if was_persisting_term && !self.is_persisting_term() && self.backoff.note_durable(now, &self.settings) {
@@ -222,12 +223,12 @@ impl Raft {
 
     /// Returns the state that the caller is about to persist, and later passes to [`Self::on_durable`].
     #[must_use]
-    pub fn state(&self) -> DurableVersion {
+    pub(crate) fn state(&self) -> DurableVersion {
         DurableVersion { term: self.current_term, last: self.log.last() }
     }
 
     /// Returns `currentTerm` and `votedFor` if the caller must persist them.
-    pub fn take_unsaved_vote(&mut self) -> Option<(Term, Option<RaftMemberId>)> {
+    pub(crate) fn take_unsaved_vote(&mut self) -> Option<(Term, Option<RaftMemberId>)> {
         if core::mem::replace(&mut self.is_vote_saved, true) {
             return None;
         }
@@ -236,28 +237,23 @@ impl Raft {
     }
 
     /// Returns the log changes that the caller must persist.
-    pub fn take_unsaved_entries(&mut self) -> Option<Unsaved> {
+    pub(crate) fn take_unsaved_entries(&mut self) -> Option<Unsaved> {
         self.log.take_unsaved()
     }
 
     /// Returns the messages to send, in order.
-    pub fn take_messages(&mut self) -> Vec<Outgoing> {
+    pub(crate) fn take_messages(&mut self) -> Vec<Outgoing> {
         core::mem::take(&mut self.outbox)
     }
 
-    /// Sets the disk state to [`DiskSpace::Free`] or [`DiskSpace::Full`].
-    pub const fn set_has_space(&mut self, has_space: bool) {
-        self.disk = if has_space { DiskSpace::Free } else { DiskSpace::Full };
-    }
-
     /// Sets the disk state.
-    pub const fn set_disk(&mut self, disk: DiskSpace) {
+    pub(crate) const fn set_disk(&mut self, disk: DiskSpace) {
         self.disk = disk;
     }
 
     /// Returns whether the leader is committing entries without this follower, because its disk is or was full.
     #[must_use]
-    pub fn is_left_behind(&self, now: Time) -> bool {
+    pub(crate) fn is_left_behind(&self, now: Time) -> bool {
         let has_lasted = |since| now.since(since) >= self.settings.heartbeat_interval * 2;
         !self.is_leader() && self.has_live_leader(now) && self.left_behind_since.is_some_and(has_lasted)
     }
@@ -268,13 +264,13 @@ impl Raft {
     }
 
     /// Compacts entries that the caller has applied and that all members have.
-    pub fn compact(&mut self, upto: Index) {
+    pub(crate) fn compact(&mut self, upto: Index) {
         self.log.compact(upto.min(self.commit_index));
     }
 
     /// Installs a snapshot. Later entries are kept if the log matches it, because this member may have acknowledged
     /// them.
-    pub fn restore(&mut self, last: LogId, configuration: RaftConfiguration) {
+    pub(crate) fn restore(&mut self, last: LogId, configuration: RaftConfiguration) {
         if self.log.term(last.index) == Some(last.term) {
             self.log.compact(last.index);
         } else {
@@ -287,7 +283,7 @@ impl Raft {
 
     /// Forces a configuration with this member as the only voter, after an operator has declared the others lost. Once
     /// it leads, all entries in its log are committed, including those that the others never had.
-    pub fn force_single_voter(&mut self, now: Time, node: NodeId) {
+    pub(crate) fn force_single_voter(&mut self, now: Time, node: NodeId) {
         // A salvage may have lost the persisted term.
         self.advance_term(now, Term(self.current_term.max(self.log.last().term).0 + 1));
         let configuration = RaftConfiguration::first([(self.id, node)]);
@@ -296,7 +292,7 @@ impl Raft {
 
     /// Returns this member's id.
     #[must_use]
-    pub const fn id(&self) -> RaftMemberId {
+    pub(crate) const fn id(&self) -> RaftMemberId {
         self.id
     }
 
@@ -324,13 +320,13 @@ impl Raft {
 
     /// Returns the leader of the current term, if known.
     #[must_use]
-    pub const fn leader(&self) -> Option<RaftMemberId> {
+    pub(crate) const fn leader(&self) -> Option<RaftMemberId> {
         self.leader
     }
 
     /// Returns the leader, if it was heard from within the election timeout.
     #[must_use]
-    pub fn active_leader(&self, now: Time) -> Option<RaftMemberId> {
+    pub(crate) fn active_leader(&self, now: Time) -> Option<RaftMemberId> {
         self.leader.filter(|_| self.has_live_leader(now))
     }
 
@@ -342,7 +338,7 @@ impl Raft {
 
     /// Returns whether a leader tried to replace a committed entry. The member must not be used after that.
     #[must_use]
-    pub const fn has_commit_conflict(&self) -> bool {
+    pub(crate) const fn has_commit_conflict(&self) -> bool {
         self.has_commit_conflict
     }
 

@@ -5,8 +5,7 @@ use alloc::vec::Vec;
 use core::time::Duration;
 
 use super::{
-    AppendEntries, AppendEntriesResponse, Backoff, DiskSpace, Entry, Index, Log, LogId, Message, Payload, Raft,
-    RaftSettings, Role,
+    AppendEntries, AppendEntriesResponse, Backoff, Entry, Index, Log, LogId, Message, Payload, Raft, RaftSettings, Role,
 };
 use crate::id::RaftMemberId;
 use crate::planted::planted;
@@ -163,7 +162,7 @@ impl Raft {
 
     /// Appends an entry, which [`Self::replicate`] then sends. Returns `None` if this member is not the leader, is
     /// transferring leadership, or has no free space for it.
-    pub fn propose(&mut self, now: Time, payload: Payload) -> Option<LogId> {
+    pub(crate) fn propose(&mut self, now: Time, payload: Payload) -> Option<LogId> {
         let Role::Leader(Leadership { transferee: None, .. }) = self.role else { return None };
         if !self.has_space_for(&payload) {
             return None;
@@ -179,7 +178,7 @@ impl Raft {
     /// Returns whether a configuration change may be proposed: the previous one is committed, and so is an entry of
     /// this term. Without the latter, two leaders could make conflicting changes.
     #[must_use]
-    pub fn may_change_configuration(&self) -> bool {
+    pub(crate) fn may_change_configuration(&self) -> bool {
         self.is_leader()
             && !self.log.configuration().is_joint()
             && self.log.configuration_index() <= self.commit_index
@@ -189,12 +188,12 @@ impl Raft {
     /// Returns whether an entry of the current term is committed. Only then is the leader's commit index up to date
     /// (section 8).
     #[must_use]
-    pub fn has_committed_in_term(&self) -> bool {
+    pub(crate) fn has_committed_in_term(&self) -> bool {
         self.log.term(self.commit_index) == Some(self.current_term)
     }
 
     /// Sends all followers the entries that they lack.
-    pub fn replicate(&mut self, now: Time) {
+    pub(crate) fn replicate(&mut self, now: Time) {
         self.broadcast_append(now, false);
     }
 
@@ -298,7 +297,7 @@ impl Raft {
 
     /// Returns the last entry that all members are known to have. Logs may be compacted up to it.
     #[must_use]
-    pub fn min_match_index(&self) -> Index {
+    pub(crate) fn min_match_index(&self) -> Index {
         let Role::Leader(leadership) = &self.role else { return self.min_match_index };
         let others = leadership.followers.values().map(|follower| follower.match_index);
         others.chain([self.durable.last.index]).min().unwrap_or_default()
@@ -390,7 +389,7 @@ impl Raft {
 
     /// Starts a heartbeat round to confirm leadership. Returns the round and the read index, which reads must wait to
     /// be applied. Returns `None` if this member is not the leader or has not yet committed an entry in its term.
-    pub fn begin_read_round(&mut self, now: Time) -> Option<(u64, Index)> {
+    pub(crate) fn begin_read_round(&mut self, now: Time) -> Option<(u64, Index)> {
         let is_commit_index_current = self.has_committed_in_term();
         planted!(self.bugs, ReadBeforeFirstEntry, is_commit_index_current = true);
         let Role::Leader(leadership) = &mut self.role else { return None };
@@ -405,7 +404,7 @@ impl Raft {
 
     /// Returns the latest round that a quorum has acknowledged.
     #[must_use]
-    pub fn confirmed_read_round(&self) -> u64 {
+    pub(crate) fn confirmed_read_round(&self) -> u64 {
         let Role::Leader(leadership) = &self.role else { return 0 };
         planted!(self.bugs, ReadUnasked, return leadership.round);
         let round =
@@ -424,12 +423,12 @@ impl Raft {
 
     /// Transfers leadership to the most up-to-date voter, preferring one with free space. Returns false if there is
     /// none, or if this member is not the leader.
-    pub fn transfer_leadership(&mut self, now: Time) -> bool {
+    pub(crate) fn transfer_leadership(&mut self, now: Time) -> bool {
         self.transfer_leadership_to(now, |_| true)
     }
 
     /// Like [`Self::transfer_leadership`], but considers only eligible voters.
-    pub fn transfer_leadership_to(&mut self, now: Time, is_eligible: impl Fn(RaftMemberId) -> bool) -> bool {
+    pub(crate) fn transfer_leadership_to(&mut self, now: Time, is_eligible: impl Fn(RaftMemberId) -> bool) -> bool {
         let Role::Leader(leadership) = &mut self.role else { return false };
         if leadership.transferee.is_some() {
             return true;
@@ -453,19 +452,19 @@ impl Raft {
 
     /// Returns whether a leadership transfer is in progress.
     #[must_use]
-    pub const fn is_transferring_leadership(&self) -> bool {
+    pub(crate) const fn is_transferring_leadership(&self) -> bool {
         matches!(self.role, Role::Leader(Leadership { transferee: Some(_), .. }))
     }
 
     /// Returns the members that need a snapshot, because their next entry has been compacted.
-    pub fn waiting_for_snapshot(&self) -> impl Iterator<Item = RaftMemberId> {
+    pub(crate) fn waiting_for_snapshot(&self) -> impl Iterator<Item = RaftMemberId> {
         self.followers()
             .filter(|(_, follower)| matches!(follower.mode, ReplicationMode::Snapshot))
             .map(|(member_id, _)| *member_id)
     }
 
     /// Returns the followers that have responded recently and need no snapshot.
-    pub fn responsive(&self, now: Time) -> impl Iterator<Item = RaftMemberId> {
+    pub(crate) fn responsive(&self, now: Time) -> impl Iterator<Item = RaftMemberId> {
         self.followers()
             .filter(move |(_, follower)| follower.is_responsive(now, &self.settings))
             .map(|(member_id, _)| *member_id)
@@ -473,7 +472,7 @@ impl Raft {
 
     /// Returns whether a follower has responded recently.
     #[must_use]
-    pub fn is_recently_active(&self, now: Time, member_id: RaftMemberId) -> bool {
+    pub(crate) fn is_recently_active(&self, now: Time, member_id: RaftMemberId) -> bool {
         self.follower(member_id).is_some_and(|follower| follower.is_recently_active(now, &self.settings))
     }
 
@@ -491,7 +490,7 @@ impl Raft {
     }
 
     /// Records that a follower has installed a snapshot up to `upto`.
-    pub fn on_snapshot_installed(&mut self, member_id: RaftMemberId, upto: Index) {
+    pub(crate) fn on_snapshot_installed(&mut self, member_id: RaftMemberId, upto: Index) {
         let Role::Leader(leadership) = &mut self.role else { return };
         if let Some(follower) = leadership.followers.get_mut(&member_id) {
             follower.match_index = follower.match_index.max(upto);
@@ -503,30 +502,18 @@ impl Raft {
 
     /// Returns a follower's `matchIndex`, or `None` if this member is not the leader or does not know the follower.
     #[must_use]
-    pub fn match_index(&self, member_id: RaftMemberId) -> Option<Index> {
+    pub(crate) fn match_index(&self, member_id: RaftMemberId) -> Option<Index> {
         self.follower(member_id).map(|follower| follower.match_index)
     }
 
-    /// Returns whether a quorum has disks that are not known to be full.
-    #[must_use]
-    pub fn quorum_has_space(&self) -> bool {
-        let own = self.disk == DiskSpace::Free;
-        if !self.is_leader() {
-            return own;
-        }
-        self.log
-            .configuration()
-            .has_quorum(|member_id| self.follower(member_id).map_or(own, |follower| follower.full_disk.is_none()))
-    }
-
     /// Returns the followers that have reported a full disk.
-    pub fn full_followers(&self) -> impl Iterator<Item = RaftMemberId> {
+    pub(crate) fn full_followers(&self) -> impl Iterator<Item = RaftMemberId> {
         self.followers().filter(|(_, follower)| follower.full_disk.is_some()).map(|(member_id, _)| *member_id)
     }
 
     /// Returns whether nothing can be committed without a follower whose disk is full.
     #[must_use]
-    pub fn needs_full_follower(&self, now: Time) -> bool {
+    pub(crate) fn needs_full_follower(&self, now: Time) -> bool {
         let configuration = self.log.configuration();
         let helps = |member_id| {
             self.follower(member_id)
@@ -538,7 +525,7 @@ impl Raft {
     }
 
     /// Sets the last entry to send to a full follower. Until the first call, it gets only heartbeats.
-    pub fn limit_full_follower(&mut self, member_id: RaftMemberId, upto: Index) {
+    pub(crate) fn limit_full_follower(&mut self, member_id: RaftMemberId, upto: Index) {
         let Role::Leader(leadership) = &mut self.role else { return };
         if let Some(full) = leadership.followers.get_mut(&member_id).and_then(|follower| follower.full_disk.as_mut()) {
             full.limit = upto;

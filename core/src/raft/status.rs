@@ -14,26 +14,26 @@ impl Raft {
 
     /// Returns whether this member is a candidate or pre-candidate.
     #[must_use]
-    pub const fn is_candidate(&self) -> bool {
+    pub(crate) const fn is_candidate(&self) -> bool {
         matches!(self.role, Role::Candidate(_))
     }
 
     /// Returns `votedFor`.
     #[must_use]
-    pub const fn voted_for(&self) -> Option<RaftMemberId> {
+    pub(crate) const fn voted_for(&self) -> Option<RaftMemberId> {
         self.voted_for
     }
 
     /// Returns the last entry that is known to be durable.
     #[must_use]
-    pub const fn last_saved(&self) -> Index {
+    pub(crate) const fn last_saved(&self) -> Index {
         self.durable.last.index
     }
 
     /// Returns how many more voters must persist an entry for it to commit, and the voters that are not known to have
     /// done so. Returns `None` if this member is not the leader.
     #[must_use]
-    pub fn missing_votes(&self, index: Index) -> Option<(usize, Vec<RaftMemberId>)> {
+    pub(crate) fn missing_votes(&self, index: Index) -> Option<(usize, Vec<RaftMemberId>)> {
         if !self.is_leader() {
             return None;
         }

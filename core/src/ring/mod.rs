@@ -27,7 +27,7 @@ mod positions;
 mod preference;
 mod tokens;
 
-pub use assignment::{Assignment, MalformedAssignment};
+pub use assignment::Assignment;
 pub use owner::{Owner, Place};
 pub use positions::{PositionRange, Range};
 pub use preference::PreferenceList;
@@ -221,7 +221,7 @@ impl Ring {
     }
 
     /// Yields each distinct list of primaries, with a bitmap of the slices in which it occurs.
-    pub fn primaries_by_slices(&self) -> impl Iterator<Item = (&[NodeId], u64)> {
+    pub(crate) fn primaries_by_slices(&self) -> impl Iterator<Item = (&[NodeId], u64)> {
         self.lists.distinct().zip(self.slices.iter().copied())
     }
 

@@ -20,7 +20,7 @@ pub struct Place {
 impl Place {
     /// Returns the first place of a node.
     #[must_use]
-    pub const fn of(node: NodeId) -> Self {
+    pub(crate) const fn of(node: NodeId) -> Self {
         Self { node, turn: 0 }
     }
 }

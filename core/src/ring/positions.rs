@@ -4,7 +4,7 @@ use core::fmt;
 
 use serde::{Deserialize, Serialize};
 
-use crate::hash::{Position, Slice};
+use crate::hash::Position;
 
 /// A clockwise arc of the ring: the positions `(after, upto]`. It may wrap around to position 0. It is never empty; an
 /// arc with equal ends is the whole ring.
@@ -39,7 +39,8 @@ impl Range {
 
     /// Returns the arc of a slice.
     #[must_use]
-    pub fn of_slice(slice: Slice) -> Self {
+    #[cfg(test)]
+    pub(crate) fn of_slice(slice: crate::hash::Slice) -> Self {
         Self::new(slice.first().previous(), slice.last())
     }
 
@@ -74,7 +75,8 @@ impl Range {
     }
 
     /// Splits the arc into one or two non-wrapping ranges for scanning, in arc order.
-    pub fn ranges(&self) -> impl Iterator<Item = PositionRange> + use<> {
+    #[cfg(test)]
+    pub(crate) fn ranges(&self) -> impl Iterator<Item = PositionRange> + use<> {
         let (head, tail) = if self.is_full() {
             (Some(PositionRange { first: Position::MIN, last: Position::MAX }), None)
         } else if self.after < self.upto {
@@ -114,6 +116,7 @@ mod tests {
     use proptest::prelude::*;
 
     use super::*;
+    use crate::hash::Slice;
 
     const LAST: u64 = u64::MAX;
 

@@ -40,7 +40,7 @@ use self::listing::Listings;
 use self::load_queue::{LoadQueue, Waiter};
 use self::page_queue::{PageQuery, PageQueue};
 use self::replica::{ReplicaWrite, RequestHeader};
-pub use self::report::SharedParts;
+
 use self::requests::{Reach, Requests};
 use self::store::Context;
 use self::store::barrier::Deferred;
@@ -48,11 +48,10 @@ use self::store::barrier::Deferred;
 pub use self::store::hint_rows::hinted;
 #[cfg(any(test, feature = "inspection"))]
 pub use self::store::key_index_rows::misindexed_key;
-#[cfg(feature = "inspection")]
 pub use self::store::outbox::is_queued;
-pub use self::store::rows::seal;
+pub use self::store::rows::{load, object_key, placed_at, seal};
 #[cfg(feature = "inspection")]
-pub use self::store::rows::{load as held, object_key, placed_at, was_synced_under, watermark_of};
+pub use self::store::rows::{was_synced_under, watermark_of};
 use self::task::Task;
 use crate::causality::{GcWatermark, SiblingSet};
 use crate::effects::Outputs;

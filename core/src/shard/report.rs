@@ -15,7 +15,7 @@ use crate::storage::{Storage, StorageError};
 use crate::view::{MerkleNodeView, MerkleView};
 
 /// The sums of the objects that two nodes both own, per Merkle tree node. Empty tree nodes are omitted.
-pub type SharedParts = Vec<(Slice, TreeNode, Sum)>;
+pub(crate) type SharedParts = Vec<(Slice, TreeNode, Sum)>;
 
 impl<S: Storage> Shard<S> {
     /// Returns a slice's Merkle tree down to `depth` levels below the root, or `None` if the slice belongs to another

@@ -44,8 +44,9 @@ use self::recovery::Recovery;
 pub use self::replica::member_id_of;
 use self::replica::{ApplyOutcome, Replica};
 use self::requests::{Caller, Requests};
+pub use self::state_machine::key_of;
 #[cfg(feature = "inspection")]
-pub use self::state_machine::{key_of, model};
+pub use self::state_machine::model;
 pub use self::status::{RaftMemberStatus, StrongStatus};
 use crate::effects::Outputs;
 use crate::node::StartError;

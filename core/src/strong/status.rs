@@ -91,18 +91,6 @@ impl<S: Storage> Strong<S> {
         self.membership.replica().map_or(Duration::ZERO, |replica| replica.snapshot_stalled_for(self.context.now()))
     }
 
-    /// Returns the number of snapshots that this node is sending.
-    #[must_use]
-    pub fn snapshots_in_progress(&self) -> usize {
-        self.membership.replica().map_or(0, |replica| replica.snapshot_buffers().count())
-    }
-
-    /// Returns the size of the largest change buffer among the snapshots being sent.
-    #[must_use]
-    pub fn snapshot_buffer_bytes(&self) -> usize {
-        self.membership.replica().and_then(|replica| replica.snapshot_buffers().max()).unwrap_or(0)
-    }
-
     /// Returns the status of the strong keys, as this node sees it.
     #[must_use]
     pub fn status(&self) -> StrongStatus {

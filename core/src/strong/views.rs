@@ -46,7 +46,7 @@ impl<S: Storage> Strong<S> {
 
     /// Returns this node's Raft role.
     #[must_use]
-    pub fn role(&self) -> Option<RaftRole> {
+    pub(crate) fn role(&self) -> Option<RaftRole> {
         let raft = &self.membership.replica()?.raft;
         Some(if raft.is_leader() {
             RaftRole::Leader

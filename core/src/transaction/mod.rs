@@ -233,7 +233,7 @@ impl Transaction {
     ///
     /// # Errors
     /// Returns a [`TransactionError`] if the transaction has too many keys or bytes.
-    pub fn validate(&self) -> Result<(), TransactionError> {
+    pub(crate) fn validate(&self) -> Result<(), TransactionError> {
         let keys = self.keys();
         if keys > limits::TRANSACTION_KEYS_MAX {
             return Err(TransactionError::TooManyKeys { keys });

@@ -14,9 +14,9 @@ use crate::limits;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct KeyVersion {
     /// The revision of the last modification.
-    pub revision: Revision,
+    pub(crate) revision: Revision,
     /// The expiry time, in milliseconds of the group's clock.
-    pub deadline_ms: Option<u64>,
+    pub(crate) deadline_ms: Option<u64>,
 }
 
 /// A key as a client has read it, for optimistic locking.
@@ -51,7 +51,7 @@ impl Program {
     ///
     /// # Errors
     /// Returns a [`TransactionError`] if the program has too many keys or bytes.
-    pub fn validate(&self) -> Result<(), TransactionError> {
+    pub(crate) fn validate(&self) -> Result<(), TransactionError> {
         check_key_count(self.keys.len().max(self.watched.len()))?;
         check_bytes(self.code.len())
     }

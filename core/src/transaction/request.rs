@@ -146,6 +146,7 @@ impl KeyRange {
         Self { from: prefix, to: (!end.is_empty()).then(|| end.into()) }
     }
 
+    /// Returns `true` if the key is in the range.
     pub fn has(&self, key: &StrongKey) -> bool {
         *key.as_bytes() >= self.from && self.to.as_ref().is_none_or(|to| key.as_bytes() < to)
     }

@@ -46,6 +46,6 @@ pub use self::batch::{Batch, Command, Step};
 pub use self::cost::Cost;
 pub use self::error::Error;
 pub use self::reply::{Protocol, Reply};
-pub use self::spec::{Access, Eventual, Keys, Spec, ToChange};
-pub use self::task::{Task, evaluate, evaluate_or_replace};
+pub use self::spec::{Access, Eventual, Keys, Spec};
+pub use self::task::{Task, evaluate_or_replace};
 pub use self::version::REDIS_VERSION;

@@ -9,22 +9,22 @@ pub const MEMBERS_MAX: usize = quorate_collection::MEMBERS_MAX;
 /// Most bytes of the members of a collection, or of its fields and values.
 pub const COLLECTION_BYTES_MAX: usize = quorate_collection::BYTES_MAX;
 /// Most members that `SRANDMEMBER`, `HRANDFIELD` and `ZRANDMEMBER` return for a negative count, which allows repetitions.
-pub const RANDOM_MEMBERS_MAX: usize = 10_000;
+pub(crate) const RANDOM_MEMBERS_MAX: usize = 10_000;
 /// Most work of one batch, in units of about a nanosecond of CPU time. Commands estimate it from their input.
-pub const BATCH_WORK_MAX: usize = 200_000_000;
+pub(crate) const BATCH_WORK_MAX: usize = 200_000_000;
 /// The largest product of the lengths of the two strings of `LCS`, which needs a byte of memory for each pair of bytes.
-pub const LCS_CELLS_MAX: usize = 16 * 1_024 * 1_024;
+pub(crate) const LCS_CELLS_MAX: usize = 16 * 1_024 * 1_024;
 /// Most bytes of a script. Nothing can interrupt Lua's compiler, whose time can grow quadratically.
-pub const SCRIPT_BYTES_MAX: usize = 64 * 1_024;
+pub(crate) const SCRIPT_BYTES_MAX: usize = 64 * 1_024;
 /// Most CPU time of a script.
-pub const SCRIPT_TIME_MAX: Duration = Duration::from_millis(100);
+pub(crate) const SCRIPT_TIME_MAX: Duration = Duration::from_millis(100);
 /// Most CPU time of a batch, from the start of its first script to the end of its last.
-pub const BATCH_SCRIPT_TIME_MAX: Duration = Duration::from_millis(500);
+pub(crate) const BATCH_SCRIPT_TIME_MAX: Duration = Duration::from_millis(500);
 /// Most memory of a script, with its response and the garbage that Lua has not collected yet.
-pub const SCRIPT_MEMORY_MAX: usize = 16 * 1_024 * 1_024;
+pub(crate) const SCRIPT_MEMORY_MAX: usize = 16 * 1_024 * 1_024;
 /// The CPU time of a batch's scripts after which its remaining steps must run in another batch, with a new clock reading.
-pub const SHARED_SCRIPT_TIME_MAX: Duration = Duration::from_millis(10);
+pub(crate) const SHARED_SCRIPT_TIME_MAX: Duration = Duration::from_millis(10);
 /// Most evaluations of a batch whose scripts use undeclared keys. Each finds at least one of them.
-pub const DISCOVERY_ATTEMPTS_MAX: u32 = 1_024;
+pub(crate) const DISCOVERY_ATTEMPTS_MAX: u32 = 1_024;
 /// Most CPU time of those that are discarded.
-pub const DISCOVERY_TIME_MAX: Duration = Duration::from_secs(1);
+pub(crate) const DISCOVERY_TIME_MAX: Duration = Duration::from_secs(1);

@@ -8,7 +8,7 @@ use crate::error::Error;
 /// An argument or a value is not an integer of 64 bits.
 pub const NOT_AN_INTEGER: Error = Error::fixed("ERR value is not an integer or out of range");
 /// An argument or a value is not a floating-point number.
-pub const NOT_A_FLOAT: Error = Error::fixed("ERR value is not a valid float");
+pub(crate) const NOT_A_FLOAT: Error = Error::fixed("ERR value is not a valid float");
 
 /// Most bytes of a number that is parsed in software. Redis has the same limit for `INCRBYFLOAT`.
 pub(crate) const FLOAT_BYTES_MAX: usize = 5 * 1_024 - 1;
@@ -29,7 +29,7 @@ pub fn integer(bytes: &[u8]) -> Result<i64, Error> {
 ///
 /// # Errors
 /// [`NOT_A_FLOAT`].
-pub fn double(bytes: &[u8]) -> Result<f64, Error> {
+pub(crate) fn double(bytes: &[u8]) -> Result<f64, Error> {
     let literal = Literal::split(bytes).ok_or(NOT_A_FLOAT)?;
     let number = if literal.is_hexadecimal {
         literal.parse::<Double>().and_then(|number| number.to_bits().try_into().ok()).map(f64::from_bits)
@@ -41,7 +41,7 @@ pub fn double(bytes: &[u8]) -> Result<f64, Error> {
 
 /// Formats a floating-point number for a response, like `%.17g` in C.
 #[must_use]
-pub fn format_double(number: f64) -> String {
+pub(crate) fn format_double(number: f64) -> String {
     let scientific = format!("{number:.16e}");
     let parts = scientific.split_once('e').and_then(|(digits, exponent)| Some((digits, exponent.parse::<i32>().ok()?)));
     match parts {
@@ -61,17 +61,17 @@ fn without_trailing_zeros(number: &str) -> &str {
 /// A number of `INCRBYFLOAT` and `HINCRBYFLOAT`: the 80-bit `long double` of x86-64. Its extra precision makes 0.1 + 0.2
 /// print as 0.3.
 #[derive(Clone, Copy, Debug)]
-pub struct LongDouble(X87DoubleExtended);
+pub(crate) struct LongDouble(X87DoubleExtended);
 
 impl LongDouble {
     /// Zero, the value of a missing key or field.
-    pub const ZERO: Self = Self(X87DoubleExtended::ZERO);
+    pub(crate) const ZERO: Self = Self(X87DoubleExtended::ZERO);
 
     /// Parses a number by the rules of [`double`].
     ///
     /// # Errors
     /// [`NOT_A_FLOAT`].
-    pub fn parse(bytes: &[u8]) -> Result<Self, Error> {
+    pub(crate) fn parse(bytes: &[u8]) -> Result<Self, Error> {
         let literal = Literal::split(bytes).ok_or(NOT_A_FLOAT)?;
         let number = literal.parse::<X87DoubleExtended>();
         number.filter(|number| literal.is_in_range(number.is_infinite(), number.is_zero())).map(Self).ok_or(NOT_A_FLOAT)
@@ -79,7 +79,7 @@ impl LongDouble {
 
     /// Returns whether it is neither infinity nor its negative.
     #[must_use]
-    pub fn is_finite(self) -> bool {
+    pub(crate) fn is_finite(self) -> bool {
         self.0.is_finite()
     }
 
@@ -92,7 +92,7 @@ impl LongDouble {
     ///
     /// # Errors
     /// The sum is not finite.
-    pub fn sum_text(self, increment: Self) -> Result<String, Error> {
+    pub(crate) fn sum_text(self, increment: Self) -> Result<String, Error> {
         const SCALE: u128 = 10_u128.pow(17);
         let sum = (self.0 + increment.0).value;
         if !sum.is_finite() {

@@ -23,13 +23,13 @@ const MALFORMED: Error =
     Error::fixed("ERR the key has the content type of a collection, but not its encoding: delete or overwrite it");
 
 /// Fields and their values, in the order of their creation.
-pub type Hash = Vec<(Bytes, Bytes)>;
+pub(crate) type Hash = Vec<(Bytes, Bytes)>;
 /// Members.
-pub type Set = BTreeSet<Bytes>;
+pub(crate) type Set = BTreeSet<Bytes>;
 /// Elements, from left to right.
-pub type List = VecDeque<Bytes>;
+pub(crate) type List = VecDeque<Bytes>;
 /// Members with their scores, ordered by score and then by member.
-pub type SortedSet = Vec<(Bytes, f64)>;
+pub(crate) type SortedSet = Vec<(Bytes, f64)>;
 
 /// The value of a key.
 #[derive(Clone, Debug, PartialEq)]
@@ -173,7 +173,7 @@ fn check_merged(value: &Value) -> Result<(), String> {
 
 /// Returns the error for a string above the node's limit.
 #[must_use]
-pub fn string_too_large(bytes_max: usize) -> Error {
+pub(crate) fn string_too_large(bytes_max: usize) -> Error {
     Error::new(format_args!("string exceeds maximum allowed size (--max-value-size, {bytes_max} bytes)"))
 }
 

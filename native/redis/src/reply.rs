@@ -86,7 +86,7 @@ impl Reply {
 
     /// Like [`Self::encode`], but stops after the element with which `out` exceeds `bytes_max`. Elements share their bytes,
     /// so a small response can have a huge encoding.
-    pub fn encode_within(&self, protocol: Protocol, out: &mut Vec<u8>, bytes_max: usize) {
+    pub(crate) fn encode_within(&self, protocol: Protocol, out: &mut Vec<u8>, bytes_max: usize) {
         if out.len() > bytes_max {
             return;
         }

@@ -12,7 +12,7 @@ use crate::reply::Reply;
 pub(crate) type Handler = fn(&mut Database<'_>, &[Bytes]) -> Result<Reply, Error>;
 
 /// Translates a command into a change of an eventual key, given its arguments and the Unix time in milliseconds.
-pub type ToChange = fn(&[Bytes], i64) -> Result<Change, Error>;
+pub(crate) type ToChange = fn(&[Bytes], i64) -> Result<Change, Error>;
 
 /// The role that a command needs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -43,9 +43,9 @@ pub enum Keys {
 
 impl Keys {
     /// The first argument.
-    pub const FIRST: Self = Self::Range { last: 1, step: 1 };
+    pub(crate) const FIRST: Self = Self::Range { last: 1, step: 1 };
     /// The first two arguments.
-    pub const TWO: Self = Self::Range { last: 2, step: 1 };
+    pub(crate) const TWO: Self = Self::Range { last: 2, step: 1 };
     /// All arguments.
     pub const ALL: Self = Self::Range { last: -1, step: 1 };
 
@@ -139,7 +139,7 @@ impl Spec {
     ///
     /// # Errors
     /// Redis's error for a wrong number.
-    pub fn check_arity(&self, count: usize) -> Result<(), Error> {
+    pub(crate) fn check_arity(&self, count: usize) -> Result<(), Error> {
         let least = usize::from(self.arity.unsigned_abs());
         if count == least || self.arity < 0 && count > least { Ok(()) } else { Err(Error::arity(self.name)) }
     }

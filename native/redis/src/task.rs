@@ -133,9 +133,3 @@ pub fn evaluate_or_replace(program: &Program, snapshot: &Snapshot) -> Option<Res
     let mut task = Task { batch, keys: program.keys.clone(), watched: program.watched.clone(), scope: Some(scope) };
     Some(task.run(snapshot).ok_or_else(|| task.to_program()))
 }
-
-/// Evaluates a program whose code is from [`Batch::encode`]. Returns `None` if it is not.
-#[must_use]
-pub fn evaluate(program: &Program, snapshot: &Snapshot) -> Option<Execution> {
-    evaluate_or_replace(program, snapshot)?.ok()
-}

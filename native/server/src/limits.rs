@@ -14,7 +14,7 @@ pub const FEED_READS_MAX: usize = 16;
 /// Default of `--client-memory`, in bytes.
 pub const CLIENT_MEMORY_DEFAULT: usize = 640 * MIB;
 /// Smallest allowed `--client-memory`, in bytes.
-pub const CLIENT_MEMORY_MIN: usize = 32 * MIB;
+pub(crate) const CLIENT_MEMORY_MIN: usize = 32 * MIB;
 /// Longest time that a request waits for client memory to become available.
 pub const MEMORY_WAIT_MAX: Duration = Duration::from_secs(10);
 /// Most requests waiting for client memory. Each holds the start of its body, in the node and in the kernel.
@@ -50,7 +50,7 @@ pub const BATCH_CHANGED_BYTES_MAX: usize = MIB;
 /// Largest body of a change to a CRDT, in bytes. JSON escapes can make it six times as large as the change.
 pub const CHANGE_BODY_BYTES_MAX: usize = MIB;
 /// Largest body of a put of a CRDT, in bytes: the largest set or map with every byte escaped, and its punctuation.
-pub const CRDT_BODY_BYTES_MAX: usize = 6 * CRDT_RESTORE_FACTOR * (CRDT_BYTES_MAX + CRDT_ENTRIES_MAX);
+pub(crate) const CRDT_BODY_BYTES_MAX: usize = 6 * CRDT_RESTORE_FACTOR * (CRDT_BYTES_MAX + CRDT_ENTRIES_MAX);
 /// Most keys in one response to a list request.
 pub const LIST_KEYS_MAX: usize = 10_000;
 /// Most eventual keys that one request deletes by prefix.
@@ -89,7 +89,7 @@ pub struct Shares {
 impl Shares {
     /// Returns the part of the memory for strong reads that linearizable reads of one key may take.
     #[must_use]
-    pub const fn quorum_read_bytes(&self) -> usize {
+    pub(crate) const fn quorum_read_bytes(&self) -> usize {
         self.strong_read_bytes / 8 * 7
     }
 

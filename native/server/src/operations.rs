@@ -28,57 +28,57 @@ const WRITE_INTERVAL: Duration = Duration::from_secs(5);
 
 /// One client operation, as it is stored.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub struct Entry {
+pub(crate) struct Entry {
     /// The sequence number on this node, from 1.
-    pub id: u64,
+    pub(crate) id: u64,
     /// The kind of operation.
     #[serde(rename = "type")]
-    pub kind: OperationKind,
+    pub(crate) kind: OperationKind,
     /// The key.
-    pub key: Key,
+    pub(crate) key: Key,
     /// The value written or read, truncated; `None` for a delete or a missing key.
-    pub value: Option<Box<RawValue>>,
+    pub(crate) value: Option<Box<RawValue>>,
     /// The key's vector clock after the operation.
-    pub vector_clock: Clocks,
+    pub(crate) vector_clock: Clocks,
     /// A fingerprint of the key and that clock, the same on every node: 32 hexadecimal digits.
-    pub causal_hash: String,
+    pub(crate) causal_hash: String,
     /// The time, in seconds since the Unix epoch.
-    pub timestamp: u64,
+    pub(crate) timestamp: u64,
     /// The node that received the request.
-    pub node_id: NodeId,
+    pub(crate) node_id: NodeId,
     /// The key's sibling count after the operation.
-    pub siblings: usize,
+    pub(crate) siblings: usize,
 }
 
 /// An operation that succeeded, to be logged.
 #[derive(Debug)]
-pub struct LoggedOperation<'a> {
+pub(crate) struct LoggedOperation<'a> {
     /// The kind of operation.
-    pub kind: OperationKind,
+    pub(crate) kind: OperationKind,
     /// The key.
-    pub key: &'a Key,
+    pub(crate) key: &'a Key,
     /// The value written or read.
-    pub value: Option<&'a Value>,
+    pub(crate) value: Option<&'a Value>,
     /// The key's vector clock after the operation.
-    pub clocks: Arc<Clocks>,
+    pub(crate) clocks: Arc<Clocks>,
     /// The key's sibling count after the operation.
-    pub siblings: usize,
+    pub(crate) siblings: usize,
 }
 
 /// A key whose latest entry has more than one sibling.
 #[derive(Clone, Debug, Serialize)]
-pub struct Conflict {
+pub(crate) struct Conflict {
     /// The key.
-    pub key: Key,
+    pub(crate) key: Key,
     /// The sibling count.
-    pub siblings: usize,
+    pub(crate) siblings: usize,
     /// The ids of the key's entries in the log.
-    pub events: Vec<u64>,
+    pub(crate) events: Vec<u64>,
 }
 
 /// The log. Clones share it.
 #[derive(Clone, Debug)]
-pub struct OperationLog(Arc<Shared>);
+pub(crate) struct OperationLog(Arc<Shared>);
 
 #[derive(Debug)]
 struct Shared {
@@ -134,7 +134,7 @@ impl OperationLog {
     ///
     /// # Errors
     /// If the thread cannot be started. Unreadable entries are skipped.
-    pub fn open(node: NodeId, store: Store) -> io::Result<Self> {
+    pub(crate) fn open(node: NodeId, store: Store) -> io::Result<Self> {
         let rows = store.operations().unwrap_or_else(|error| {
             tracing::warn!("cannot read the operation log; starting an empty one: {error}");
             Vec::new()
@@ -150,7 +150,7 @@ impl OperationLog {
     }
 
     /// Adds an entry, and returns the new length of the log.
-    pub fn add(&self, operation: LoggedOperation<'_>) -> usize {
+    pub(crate) fn add(&self, operation: LoggedOperation<'_>) -> usize {
         let LoggedOperation { kind, key, value, clocks, siblings } = operation;
         let (key, value) = (key.clone(), value.map(ValuePrefix::of));
         let timestamp = epoch::now().as_secs();
@@ -169,7 +169,7 @@ impl OperationLog {
     }
 
     /// Waits until the store has every entry, for at most `timeout`.
-    pub fn flush(&self, timeout: Duration) {
+    pub(crate) fn flush(&self, timeout: Duration) {
         let behind = |entries: &mut Entries| entries.written < entries.last;
         let mut entries = self.0.entries();
         entries.is_urgent = true;
@@ -182,26 +182,20 @@ impl OperationLog {
 
     /// Returns the entries after `since`, in order.
     #[must_use]
-    pub fn since(&self, since: u64) -> Vec<Entry> {
+    pub(crate) fn since(&self, since: u64) -> Vec<Entry> {
         let entries = self.0.entries();
         entries.kept.iter().filter(|kept| kept.id() > since).map(|kept| kept.entry(&self.0.node)).collect()
     }
 
     /// Returns the number of entries.
     #[must_use]
-    pub fn len(&self) -> usize {
+    pub(crate) fn len(&self) -> usize {
         self.0.entries().kept.len()
-    }
-
-    /// Returns true if the log has no entries.
-    #[must_use]
-    pub fn is_empty(&self) -> bool {
-        self.len() == 0
     }
 
     /// Returns the keys whose latest entry has more than one sibling, in key order.
     #[must_use]
-    pub fn conflicts(&self) -> Vec<Conflict> {
+    pub(crate) fn conflicts(&self) -> Vec<Conflict> {
         let entries = self.0.entries();
         let mut by_key: BTreeMap<&Key, (usize, Vec<u64>)> = BTreeMap::new();
         for kept in &entries.kept {
@@ -215,7 +209,7 @@ impl OperationLog {
 
     /// Returns the sibling count and the timestamp of the latest entry of each key that `wanted` selects by its count.
     #[must_use]
-    pub fn latest(&self, wanted: impl Fn(&Key, usize) -> bool) -> BTreeMap<Key, (usize, u64)> {
+    pub(crate) fn latest(&self, wanted: impl Fn(&Key, usize) -> bool) -> BTreeMap<Key, (usize, u64)> {
         let mut latest = BTreeMap::new();
         for kept in &self.0.entries().kept {
             if wanted(kept.key(), kept.siblings()) {

@@ -3,14 +3,14 @@
 
 mod audit;
 mod backup;
-pub mod bench;
+pub(crate) mod bench;
 pub(crate) mod commands;
 mod console;
-pub mod demo;
+pub(crate) mod demo;
 mod import;
 pub mod load;
 pub(crate) mod remote;
-pub mod sim;
+pub(crate) mod sim;
 
 use std::ffi::OsString;
 use std::io::Write as _;

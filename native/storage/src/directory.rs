@@ -140,7 +140,7 @@ pub struct DataDirectory {
 impl DataDirectory {
     /// Locks a directory, creating it if needed, and checks its format and engine. `make_store` must create the given
     /// directory with the engine's empty files; it runs only for a new data directory.
-    pub fn open(
+    pub(crate) fn open(
         path: &Path,
         engine: DiskEngine,
         make_store: impl FnOnce(&Path) -> io::Result<()>,
@@ -225,7 +225,7 @@ impl DataDirectory {
     ///
     /// # Errors
     /// The file system's error. The format is unchanged.
-    pub fn need(&self, cluster_version: ClusterVersion) -> io::Result<()> {
+    pub(crate) fn need(&self, cluster_version: ClusterVersion) -> io::Result<()> {
         let format = format_of(cluster_version);
         if format > self.format.load(Ordering::Relaxed) {
             write_format(&self.path, self.engine, format)?;
@@ -235,7 +235,7 @@ impl DataDirectory {
     }
 
     /// Opens the files of the write-ahead log, creating them if needed.
-    pub fn journal(&self) -> Result<[File; 2], DirectoryError> {
+    pub(crate) fn journal(&self) -> Result<[File; 2], DirectoryError> {
         let open =
             |name| OpenOptions::new().create(true).truncate(false).read(true).write(true).open(self.path.join(name));
         let open = || {
@@ -248,13 +248,13 @@ impl DataDirectory {
 
     /// Returns the directory with the files of large rows.
     #[must_use]
-    pub fn values(&self) -> PathBuf {
+    pub(crate) fn values(&self) -> PathBuf {
         self.path.join(VALUES)
     }
 
     /// Returns true if every binary that supports the format can read large rows from separate files.
     #[must_use]
-    pub fn has_values(&self) -> bool {
+    pub(crate) fn has_values(&self) -> bool {
         self.requires(ClusterVersion::VALUES_APART) || self.values().exists()
     }
 
@@ -265,7 +265,7 @@ impl DataDirectory {
 
     /// Returns the directory with the engine's files.
     #[must_use]
-    pub fn store(&self) -> PathBuf {
+    pub(crate) fn store(&self) -> PathBuf {
         self.path.join(STORE)
     }
 }

@@ -77,11 +77,11 @@ pub enum DiskEngine {
 
 impl DiskEngine {
     /// All engines.
-    pub const ALL: [Self; 2] = [Self::Lsm, Self::Btree];
+    pub(crate) const ALL: [Self; 2] = [Self::Lsm, Self::Btree];
 
     /// Returns the name used on the command line.
     #[must_use]
-    pub const fn as_str(self) -> &'static str {
+    pub(crate) const fn as_str(self) -> &'static str {
         match self {
             Self::Lsm => StorageKind::Lsm.as_str(),
             Self::Btree => StorageKind::Btree.as_str(),

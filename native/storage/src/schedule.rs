@@ -30,7 +30,9 @@ const DELAY_MAX: Duration = Duration::from_secs(1);
 /// A class of writes. Each is throttled only for its own bytes, so that a bulk load does not delay Raft.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Writer {
+    /// Writes of eventual keys.
     Eventual,
+    /// Writes of strong keys.
     Strong,
 }
 

@@ -6,7 +6,7 @@ use super::shortcuts::Shortcut;
 use crate::views::common::icon::drawing;
 
 /// Renders the Quorate logo: a ring of three arcs, two of which form a quorum.
-pub fn logo() -> Html {
+pub(crate) fn logo() -> Html {
     drawing(
         "logo-mark",
         html! {<>
@@ -18,7 +18,7 @@ pub fn logo() -> Html {
 }
 
 /// Renders the icon of a playback or header button.
-pub fn button(shortcut: Shortcut, playing: bool) -> Html {
+pub(crate) fn button(shortcut: Shortcut, playing: bool) -> Html {
     match shortcut {
         Shortcut::PlayOrPause if playing => drawing("solid", html! { <path d="M5.6 4h3v12h-3zM11.4 4h3v12h-3z" /> }),
         Shortcut::PlayOrPause => drawing("solid", html! { <path d="M6 3.8v12.4l10-6.2z" /> }),

@@ -12,7 +12,7 @@ use crate::platform::browser::{blur_field, is_present, try_focus};
 /// Returns a listener that calls `then` with the shortcut of each key press, until it is dropped. An element that
 /// handles a key itself must prevent the default in its callback. Doing so in a component message may be too late,
 /// because the browser keeps dispatching while the UI renders.
-pub fn on_shortcut(then: impl Fn(Shortcut) + 'static) -> EventListener {
+pub(crate) fn on_shortcut(then: impl Fn(Shortcut) + 'static) -> EventListener {
     on_shortcut_if(|_| true, then)
 }
 

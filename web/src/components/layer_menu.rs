@@ -11,7 +11,7 @@ use crate::views::catalog;
 use crate::views::common::msg::{Dispatch, ViewMsg};
 
 /// Renders the “Show” menu, or nothing if the view has no layer with a label.
-pub fn menu(model: &Model, dispatch: &Dispatch) -> Html {
+pub(crate) fn menu(model: &Model, dispatch: &Dispatch) -> Html {
     layers(model, dispatch).map(|layers| dropdown("layer-menu", html! { "Show" }, layers)).unwrap_or_default()
 }
 

@@ -1,15 +1,15 @@
 //! The parts of the page that the playground and the dashboard share: the stage that hosts the views, the inspector and
 //! the keyboard shortcuts. A component that only one of them uses belongs in its folder.
 
-pub mod icon;
+pub(crate) mod icon;
 pub mod inspector;
-pub mod key_listener;
-pub mod layer_menu;
+pub(crate) mod key_listener;
+pub(crate) mod layer_menu;
 pub(crate) mod menu;
-pub mod node_disc;
-pub mod pane_buttons;
-pub mod panes;
-pub mod shortcuts;
+pub(crate) mod node_disc;
+pub(crate) mod pane_buttons;
+pub(crate) mod panes;
+pub(crate) mod shortcuts;
 pub mod stage;
-pub mod status_line;
-pub mod story;
+pub(crate) mod status_line;
+pub(crate) mod story;

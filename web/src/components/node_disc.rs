@@ -9,7 +9,7 @@ use crate::text::format;
 use crate::views::common::node_badge::{colour, palette_index};
 
 /// Renders a node's disc.
-pub fn disc(model: &Model, node: &NodeId) -> Html {
+pub(crate) fn disc(model: &Model, node: &NodeId) -> Html {
     let ink = palette_index(model, node).map_or(Token::OnDisc, Token::OnMember);
     let style = format!("--fill:var({});--text:var({})", colour(model, node).property(), ink.property());
     html! { <span class="disc" {style} title={node.to_string()}>{format::badge(node.as_str())}</span> }

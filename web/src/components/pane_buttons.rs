@@ -8,7 +8,7 @@ use crate::platform::browser::focus_on;
 use crate::views::common::icon::drawing;
 
 /// Renders a toggle for each pane that is offered.
-pub fn toggles(panes: &Panes, is_offered: impl Fn(Pane) -> bool, on_shortcut: &Callback<Shortcut>) -> Html {
+pub(crate) fn toggles(panes: &Panes, is_offered: impl Fn(Pane) -> bool, on_shortcut: &Callback<Shortcut>) -> Html {
     let toggle = |pane: Pane| {
         let onclick = on_shortcut.reform(move |_: MouseEvent| Shortcut::Pane(pane));
         let title = format!("Show or hide the {} ({})", pane.label().to_lowercase(), keys_of(Shortcut::Pane(pane)));
@@ -23,7 +23,7 @@ pub fn toggles(panes: &Panes, is_offered: impl Fn(Pane) -> bool, on_shortcut: &C
 }
 
 /// Renders the inspector's own close button, which hands the keyboard focus back to the stage.
-pub fn close_inspector(on_shortcut: &Callback<Shortcut>) -> Html {
+pub(crate) fn close_inspector(on_shortcut: &Callback<Shortcut>) -> Html {
     let onclick = on_shortcut.reform(|event: MouseEvent| {
         // A click by keyboard has no click count.
         if event.detail() == 0 {

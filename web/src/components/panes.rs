@@ -24,11 +24,11 @@ pub enum Pane {
 
 impl Pane {
     /// The panes that can be closed, in the order of their buttons.
-    pub const CLOSABLE: [Self; 3] = [Self::Controls, Self::Diagram, Self::Inspector];
+    pub(crate) const CLOSABLE: [Self; 3] = [Self::Controls, Self::Diagram, Self::Inspector];
 
     /// Returns the label of its button.
     #[must_use]
-    pub const fn label(self) -> &'static str {
+    pub(crate) const fn label(self) -> &'static str {
         match self {
             Self::Stage => "Stage",
             Self::Controls => "Requests",
@@ -39,7 +39,7 @@ impl Pane {
 
     /// Returns its name in the style sheet and in local storage.
     #[must_use]
-    pub const fn name(self) -> &'static str {
+    pub(crate) const fn name(self) -> &'static str {
         match self {
             Self::Stage => "stage",
             Self::Controls => "controls",
@@ -51,9 +51,9 @@ impl Pane {
 
 /// The state of a page's panes.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Panes {
+pub(crate) struct Panes {
     /// The pane that a phone shows.
-    pub current: Pane,
+    pub(crate) current: Pane,
     /// The key of `preferred` in local storage.
     storage_key: &'static str,
     /// The panes that the user keeps open.
@@ -65,7 +65,7 @@ pub struct Panes {
 impl Panes {
     /// Loads the user's preference from local storage, or opens the inspector in a large window.
     #[must_use]
-    pub fn load(storage_key: &'static str) -> Self {
+    pub(crate) fn load(storage_key: &'static str) -> Self {
         Self::load_or(storage_key, |pane| pane == Pane::Inspector && media_matches(LARGE))
     }
 
@@ -81,7 +81,7 @@ impl Panes {
 
     /// Returns true if the pane is open.
     #[must_use]
-    pub fn is_open(&self, pane: Pane) -> bool {
+    pub(crate) fn is_open(&self, pane: Pane) -> bool {
         self.open.contains(&pane)
     }
 
@@ -98,12 +98,12 @@ impl Panes {
 
     /// Returns the names of the open panes, for the style sheet.
     #[must_use]
-    pub fn open_names(&self) -> String {
+    pub(crate) fn open_names(&self) -> String {
         names(&self.open)
     }
 
     /// Opens or closes a pane, and remembers that. A phone switches between it and the stage instead.
-    pub fn toggle(&mut self, pane: Pane) {
+    pub(crate) fn toggle(&mut self, pane: Pane) {
         if media_matches(PHONE) {
             self.current = if self.current == pane { Pane::Stage } else { pane };
         } else {
@@ -112,7 +112,7 @@ impl Panes {
     }
 
     /// Opens or closes a pane on any screen, and remembers that.
-    pub fn flip(&mut self, pane: Pane) {
+    pub(crate) fn flip(&mut self, pane: Pane) {
         if self.open.remove(&pane) {
             self.preferred.remove(&pane);
         } else {
@@ -123,18 +123,18 @@ impl Panes {
     }
 
     /// Opens a pane until it is dismissed.
-    pub fn reveal(&mut self, pane: Pane) {
+    pub(crate) fn reveal(&mut self, pane: Pane) {
         self.open.insert(pane);
     }
 
     /// Reveals a pane, and switches to it on a phone.
-    pub fn go_to(&mut self, pane: Pane) {
+    pub(crate) fn go_to(&mut self, pane: Pane) {
         self.current = pane;
         self.reveal(pane);
     }
 
     /// Closes a pane that was only revealed.
-    pub fn dismiss(&mut self, pane: Pane) {
+    pub(crate) fn dismiss(&mut self, pane: Pane) {
         if !self.preferred.contains(&pane) {
             self.open.remove(&pane);
         }

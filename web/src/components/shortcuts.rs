@@ -9,7 +9,7 @@ use crate::render::image::Format;
 
 /// The kind of element that has the focus.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Focus {
+pub(crate) enum Focus {
     /// A text field or a `select`, which consumes letters.
     Field,
     /// A slider, which consumes the keys that move it.
@@ -22,13 +22,13 @@ pub enum Focus {
 
 /// The modifier keys of a key press.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Held {
+pub(crate) struct Held {
     /// Control, or Command.
-    pub control: bool,
+    pub(crate) control: bool,
     /// Alt.
-    pub alt: bool,
+    pub(crate) alt: bool,
     /// Shift.
-    pub shift: bool,
+    pub(crate) shift: bool,
 }
 
 /// A command that a key can trigger.
@@ -103,14 +103,14 @@ pub enum Shortcut {
 }
 
 /// A shortcut with its keys and description.
-pub struct Binding {
+pub(crate) struct Binding {
     /// The shortcut.
-    pub shortcut: Shortcut,
+    pub(crate) shortcut: Shortcut,
     /// The display names of the keys, separated by two spaces. Empty if only the palette and a button offer the
     /// shortcut.
-    pub keys: &'static str,
+    pub(crate) keys: &'static str,
     /// The description.
-    pub says: &'static str,
+    pub(crate) says: &'static str,
 }
 
 const fn bind(shortcut: Shortcut, keys: &'static str, says: &'static str) -> Binding {
@@ -118,7 +118,7 @@ const fn bind(shortcut: Shortcut, keys: &'static str, says: &'static str) -> Bin
 }
 
 /// Every shortcut.
-pub const BINDINGS: [Binding; 69] = [
+pub(crate) const BINDINGS: [Binding; 69] = [
     bind(Shortcut::PlayOrPause, "Space  .", "Play or pause"),
     bind(Shortcut::Step, "→", "Step to the next event"),
     bind(Shortcut::StepBack, "←", "Step back to the previous event"),
@@ -192,13 +192,13 @@ pub const BINDINGS: [Binding; 69] = [
 
 /// Returns the display names of the keys bound to a shortcut.
 #[must_use]
-pub fn keys_of(shortcut: Shortcut) -> &'static str {
+pub(crate) fn keys_of(shortcut: Shortcut) -> &'static str {
     BINDINGS.iter().find(|binding| binding.shortcut == shortcut).map_or("", |binding| binding.keys)
 }
 
 /// Returns the shortcut bound to a key press, if any.
 #[must_use]
-pub fn shortcut(key: &str, held: Held, focus: Focus) -> Option<Shortcut> {
+pub(crate) fn shortcut(key: &str, held: Held, focus: Focus) -> Option<Shortcut> {
     let named = name(key, held)?;
     let found = BINDINGS.iter().find(|binding| binding.keys.split("  ").any(|keys| keys == named))?.shortcut;
     let belongs_elsewhere = match focus {

@@ -12,7 +12,7 @@ use crate::views::with_controls::StageWithControls;
 
 /// Renders the stage.
 #[component]
-pub fn StagePane(props: &StageProps) -> Html {
+pub(crate) fn StagePane(props: &StageProps) -> Html {
     let model = props.snapshot.model.borrow();
     html! {
         <section class="stage" aria-label="Stage" data-view={model.stage.label()}>
@@ -24,7 +24,7 @@ pub fn StagePane(props: &StageProps) -> Html {
 
 /// Renders the stage of the side-by-side branch.
 #[component]
-pub fn StageBeside(props: &StageProps) -> Html {
+pub(crate) fn StageBeside(props: &StageProps) -> Html {
     let model = props.snapshot.model.borrow();
     let content = match model.stage {
         StageView::Metrics => html! { <p class="notice">{"Metrics are kept only for the current branch."}</p> },
@@ -40,7 +40,7 @@ pub fn StageBeside(props: &StageProps) -> Html {
 
 /// Renders N, R and W, preceded by the branch name if two branches are shown. In a simulated run, clicking them opens
 /// the settings form.
-pub fn quorums(model: &Model, is_one_of_two: bool, dispatch: &Dispatch) -> Html {
+pub(crate) fn quorums(model: &Model, is_one_of_two: bool, dispatch: &Dispatch) -> Html {
     let replication = model.replication();
     let (r, w) = model.asking.quorums(replication);
     let branch = model.record.branches.iter().find(|branch| branch.id == model.record.branch);
@@ -62,7 +62,7 @@ pub fn quorums(model: &Model, is_one_of_two: bool, dispatch: &Dispatch) -> Html 
 }
 
 /// Renders one view, without the tabs.
-pub fn view(props: StageProps, shown: StageView) -> Html {
+pub(crate) fn view(props: StageProps, shown: StageView) -> Html {
     match shown {
         StageView::History => html! { <HistoryPane ..props /> },
         StageView::Metrics => html! { <MetricsPane ..props /> },

@@ -9,7 +9,7 @@ use crate::text::format;
 use crate::views::common::msg::{Dispatch, ViewMsg};
 
 /// Renders the status line.
-pub fn status_line(model: &Model, dispatch: &Dispatch) -> Html {
+pub(crate) fn status_line(model: &Model, dispatch: &Dispatch) -> Html {
     let selection = model.selection.clone();
     let onclick = dispatch.reform(move |_: MouseEvent| ViewMsg::Inspect(selection.clone()));
     let has_selection = (model.selection != Selection::Nothing).then_some("has-selection");

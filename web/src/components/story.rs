@@ -18,7 +18,7 @@ use crate::views::common::msg::{Dispatch, ViewMsg, select};
 /// Returns the announcement for screen readers. In order of preference: the remark, the explanation of the
 /// selected operation while paused, the narration, or the newest line of the story.
 #[must_use]
-pub fn spoken(model: &Model, remark: Option<&str>) -> String {
+pub(crate) fn spoken(model: &Model, remark: Option<&str>) -> String {
     remark
         .map(Into::into)
         .or_else(|| explanation(model))
@@ -28,7 +28,7 @@ pub fn spoken(model: &Model, remark: Option<&str>) -> String {
 }
 
 /// Renders the sentence under the stage: the narration, or else the newest line, or `fallback` before any action.
-pub fn narration(model: &Model, fallback: &str) -> Html {
+pub(crate) fn narration(model: &Model, fallback: &str) -> Html {
     let pacing = &model.pacing;
     let newest = || (pacing.can_undo || model.is_real).then(|| newest_line(model)).flatten();
     let sentence = pacing.sentence.clone().or_else(|| newest().map(|line| format::sentence(&line) + "."));
@@ -40,7 +40,7 @@ pub fn narration(model: &Model, fallback: &str) -> Html {
 }
 
 /// Renders the label for skipped time.
-pub fn skipped(time: Option<Duration>) -> Html {
+pub(crate) fn skipped(time: Option<Duration>) -> Html {
     html! { if let Some(time) = time { <span class="skipped">{format::duration(time)}{" later"}</span>{" "} } }
 }
 

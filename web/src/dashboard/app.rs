@@ -6,7 +6,6 @@ use std::time::Duration;
 
 use gloo::events::EventListener;
 use gloo::timers::callback::{Interval, Timeout};
-use quorate_core::id::Key;
 use quorate_core::view::{LiveMessage, WatchView};
 use quorate_sim::player::Update;
 use yew::prelude::*;
@@ -59,8 +58,6 @@ pub enum Msg {
     SignOut,
     /// The node rejected the token of a request.
     Unauthorized,
-    /// A page wants the replicas of this key.
-    Watch(Option<Key>),
     /// Start recording, or stop and save the recording.
     Record,
     /// The user dismissed the remark.
@@ -72,7 +69,6 @@ pub enum Msg {
 /// The callbacks for the pages. They are created once, so that they compare equal and cause no redraws.
 struct Callbacks {
     dispatch: Dispatch,
-    watch: Callback<Option<Key>>,
     shortcut: Callback<Shortcut>,
     record: Callback<()>,
     dismiss: Callback<()>,
@@ -87,7 +83,6 @@ pub struct Dashboard {
     route: Route,
     model: Rc<RefCell<Model>>,
     cluster: Rc<RefCell<Cluster>>,
-    watched_key: Option<Key>,
     recording: Option<Recorder>,
     /// News about the connection, until the user dismisses it.
     remark: Option<String>,
@@ -117,7 +112,6 @@ impl Component for Dashboard {
             route: Route::current(),
             model: Rc::new(RefCell::new(Model::of_running_cluster())),
             cluster: Rc::new(RefCell::new(Cluster::new(zone_ms()))),
-            watched_key: None,
             recording: None,
             remark: None,
             panes: Panes::load("quorate.dashboard.panes"),
@@ -128,7 +122,6 @@ impl Component for Dashboard {
             refresh: None,
             callbacks: Callbacks {
                 dispatch: link.callback(Msg::View),
-                watch: link.callback(Msg::Watch),
                 shortcut: link.callback(Msg::Shortcut),
                 record: link.callback(|()| Msg::Record),
                 dismiss: link.callback(|()| Msg::Dismiss),
@@ -163,7 +156,6 @@ impl Component for Dashboard {
             Msg::SignIn(token) => self.connection.sign_in(token),
             Msg::SignOut => self.sign_out(),
             Msg::Unauthorized => self.connection.recheck(),
-            Msg::Watch(key) => self.watched_key = key,
             Msg::Record => self.record(),
             Msg::Dismiss => self.remark = None,
             Msg::Raft(result) => {
@@ -189,7 +181,6 @@ impl Component for Dashboard {
             cluster: Rc::clone(&self.cluster),
             contact: connection.contact,
             served_by: connection.node.clone(),
-            watch: callbacks.watch.clone(),
             dispatch: callbacks.dispatch.clone(),
         };
         let controls = Controls {
@@ -303,7 +294,7 @@ impl Dashboard {
         self.sign_outs += 1;
         self.model = Rc::new(RefCell::new(Model::of_running_cluster()));
         self.cluster = Rc::new(RefCell::new(Cluster::new(zone_ms())));
-        (self.watched_key, self.remark) = (None, None);
+        self.remark = None;
         if self.recording.is_some() {
             self.record();
         }
@@ -388,7 +379,7 @@ impl Dashboard {
     fn redraw(&mut self) -> bool {
         let (model, cluster) = (self.model.borrow(), self.cluster.borrow());
         let slice = merkle::wanted(&model).filter(|_| self.shows_drawing()).map(|pair| pair.slice);
-        let chosen = self.watched_key.clone().into_iter().chain(model.key_to_watch());
+        let chosen = model.key_to_watch().into_iter();
         let keys = chosen.chain(cluster.conflicts.keys().cloned()).take(KEYS_MAX).collect();
         self.connection.watch(WatchView { keys, slice });
         (self.refresh, self.drawn_at_ms) = (None, now_ms());

@@ -11,7 +11,7 @@ use crate::platform::browser::now_ms;
 const GRACE_MS: f64 = 2_000.0;
 
 /// Renders the warning about stale data. Empty while the data is current.
-pub fn contact(connection: &Connection) -> Html {
+pub(crate) fn contact(connection: &Connection) -> Html {
     let rights = &connection.session.rights;
     let silent_ms = connection.received_ms.map(|received_ms| now_ms() - received_ms);
     match (connection.contact, silent_ms) {
@@ -51,7 +51,7 @@ pub fn contact(connection: &Connection) -> Html {
 }
 
 /// Renders a message with one button.
-pub fn notice(text: &str, action: &'static str, on_action: &Callback<()>) -> Html {
+pub(crate) fn notice(text: &str, action: &'static str, on_action: &Callback<()>) -> Html {
     let onclick = on_action.reform(|_: MouseEvent| ());
     html! { <p class="banner"><span>{text}</span><button class="button quiet" {onclick}>{action}</button></p> }
 }

@@ -37,21 +37,21 @@ pub enum Event {
 }
 
 /// The connection.
-pub struct Connection {
+pub(crate) struct Connection {
     /// The session on the node that responded last.
-    pub session: Session,
+    pub(crate) session: Session,
     /// The connection status.
-    pub contact: Contact,
+    pub(crate) contact: Contact,
     /// The reason to show the sign-in form.
-    pub prompt: Option<Prompt>,
+    pub(crate) prompt: Option<Prompt>,
     /// The name of the node that responded last; `None` until one has accepted the user.
-    pub node: Option<String>,
+    pub(crate) node: Option<String>,
     /// The name of its cluster.
-    pub cluster_name: Option<String>,
+    pub(crate) cluster_name: Option<String>,
     /// The browser time of its last response or message.
-    pub received_ms: Option<f64>,
+    pub(crate) received_ms: Option<f64>,
     /// The stream id and sequence number after which a new stream resumes.
-    pub resume_after: Option<(u32, u64)>,
+    pub(crate) resume_after: Option<(u32, u64)>,
     /// The ID of the cluster that the dashboard stays with until the page is reloaded.
     cluster: Option<String>,
     endpoints: Endpoints,
@@ -70,7 +70,7 @@ pub struct Connection {
 impl Connection {
     /// Connects to the node that served the page. Pass what `on_event` receives to [`Self::handle`].
     #[must_use]
-    pub fn open(on_event: Callback<(u32, Event)>, on_unauthorized: Callback<()>) -> Self {
+    pub(crate) fn open(on_event: Callback<(u32, Event)>, on_unauthorized: Callback<()>) -> Self {
         let location = window().location();
         let base = location.origin().unwrap_or_default();
         let mut connection = Self {
@@ -95,31 +95,31 @@ impl Connection {
     }
 
     /// Tries a token.
-    pub fn sign_in(&mut self, token: String) {
+    pub(crate) fn sign_in(&mut self, token: String) {
         self.prompt = Some(Prompt::Checking);
         self.session.token = token;
         self.reconnect();
     }
 
     /// Forgets the token and the node.
-    pub fn sign_out(&mut self) {
+    pub(crate) fn sign_out(&mut self) {
         self.suspend(Prompt::Required);
         (self.node, self.cluster_name, self.resume_after) = (None, None, None);
     }
 
     /// Closes the stream, and starts a new attempt on the current node.
-    pub fn reconnect(&mut self) {
+    pub(crate) fn reconnect(&mut self) {
         self.close();
         self.request_rights();
     }
 
     /// Reads the rights again soon, because a request was rejected.
-    pub fn recheck(&mut self) {
+    pub(crate) fn recheck(&mut self) {
         self.due_ms = self.due_ms.map(|_| 0.0);
     }
 
     /// Checks the timeouts. Call this several times a second.
-    pub fn tick(&mut self) {
+    pub(crate) fn tick(&mut self) {
         let now_ms = now_ms();
         let is_silent = self.received_ms.is_some_and(|received_ms| now_ms - received_ms > SILENCE_MAX_MS);
         // It takes two checks in a row: if the page was busy, messages are still queued at the first.
@@ -134,7 +134,7 @@ impl Connection {
     }
 
     /// Handles an event. Returns the text of a stream message.
-    pub fn handle(&mut self, attempt: u32, event: Event) -> Option<String> {
+    pub(crate) fn handle(&mut self, attempt: u32, event: Event) -> Option<String> {
         match event {
             _ if attempt != self.attempt => {}
             Event::Whoami(cluster, result) => self.handle_whoami(cluster, result),
@@ -150,7 +150,7 @@ impl Connection {
     }
 
     /// Learns the serving node and the addresses for failover from the stream.
-    pub fn learn<'a>(&mut self, server: &ServerView, nodes: impl Iterator<Item = &'a NodeView>) {
+    pub(crate) fn learn<'a>(&mut self, server: &ServerView, nodes: impl Iterator<Item = &'a NodeView>) {
         self.endpoints.learn(nodes);
         if self.session.is_older_release {
             self.node = Some(server.node.to_string());
@@ -160,7 +160,7 @@ impl Connection {
     }
 
     /// Subscribes to keys and a slice, if they have changed.
-    pub fn watch(&mut self, wanted: WatchView) {
+    pub(crate) fn watch(&mut self, wanted: WatchView) {
         if let (Some(stream), Some(watched)) = (&self.stream, &mut self.watched)
             && *watched != wanted
         {

@@ -37,37 +37,37 @@ const VIEWS: [(Route, &str); 9] = [
 
 /// The state that outlasts a change of page.
 #[derive(Clone, PartialEq)]
-pub struct Controls {
+pub(crate) struct Controls {
     /// The number of theme changes so far.
-    pub theme: u32,
+    pub(crate) theme: u32,
     /// True if the inspector is open.
-    pub is_inspecting: bool,
+    pub(crate) is_inspecting: bool,
     /// True while the stream is being recorded.
-    pub is_recording: bool,
+    pub(crate) is_recording: bool,
     /// Starts a recording, or stops and saves it.
-    pub on_record: Callback<()>,
+    pub(crate) on_record: Callback<()>,
     /// Receives the result of each poll of the Raft group, and `None` when polling ends.
-    pub on_raft: Callback<Option<Result<Group, String>>>,
+    pub(crate) on_raft: Callback<Option<Result<Group, String>>>,
     /// Receives the shortcut of a button.
-    pub on_shortcut: Callback<Shortcut>,
+    pub(crate) on_shortcut: Callback<Shortcut>,
 }
 
 /// The page's properties.
 #[derive(PartialEq, Properties)]
-pub struct Props {
+pub(crate) struct Props {
     /// The session.
-    pub session: Session,
+    pub(crate) session: Session,
     /// The stream's state.
-    pub live: Live,
+    pub(crate) live: Live,
     /// The view to show.
-    pub route: Route,
+    pub(crate) route: Route,
     /// The state that outlasts the page.
-    pub controls: Controls,
+    pub(crate) controls: Controls,
 }
 
 /// Renders the page.
 #[component]
-pub fn DrawingsPage(props: &Props) -> Html {
+pub(crate) fn DrawingsPage(props: &Props) -> Html {
     let Props { live, route, controls, .. } = props;
     let model = live.snapshot.model.borrow();
     let is_inspecting = controls.is_inspecting && !model.view.nodes.is_empty();

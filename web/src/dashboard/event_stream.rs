@@ -17,7 +17,7 @@ pub enum LinkEvent {
 }
 
 /// The connection.
-pub struct Link {
+pub(crate) struct Link {
     socket: WebSocket,
     // Dropping these would unregister the handlers.
     _on_message: Closure<dyn FnMut(MessageEvent)>,
@@ -29,7 +29,7 @@ impl Link {
     ///
     /// # Errors
     /// Fails if the browser rejects the URL or the subprotocols.
-    pub fn open(url: &str, token: &str, on_event: impl Fn(LinkEvent) + Clone + 'static) -> Result<Self, String> {
+    pub(crate) fn open(url: &str, token: &str, on_event: impl Fn(LinkEvent) + Clone + 'static) -> Result<Self, String> {
         let protocols = Array::of1(&PROTOCOL.into());
         if !token.is_empty() {
             // Browsers cannot set headers on a WebSocket, so send the token as a subprotocol, which must be a plain
@@ -53,7 +53,7 @@ impl Link {
     }
 
     /// Subscribes to keys and a slice, in addition to the default stream.
-    pub fn watch(&self, wanted: &WatchView) {
+    pub(crate) fn watch(&self, wanted: &WatchView) {
         let text = serde_json::to_string(wanted).expect("all map keys are strings");
         // Ignore the error: a connection that is no longer open reports its close anyway.
         drop(self.socket.send_with_str(&text));

@@ -8,7 +8,7 @@ const ROUND_MAX: usize = 5;
 
 /// The dashboard's connection status.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum Contact {
+pub(crate) enum Contact {
     /// No message has arrived yet.
     #[default]
     Connecting,
@@ -23,7 +23,7 @@ pub enum Contact {
 impl Contact {
     /// Returns its name.
     #[must_use]
-    pub const fn label(self) -> &'static str {
+    pub(crate) const fn label(self) -> &'static str {
         match self {
             Self::Connecting => "Connecting",
             Self::Connected => "Connected",
@@ -35,7 +35,7 @@ impl Contact {
 
 /// The nodes to connect to, as `host:port`.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Endpoints {
+pub(crate) struct Endpoints {
     /// The node that served the dashboard comes first.
     known: Vec<String>,
     at: usize,
@@ -46,30 +46,30 @@ pub struct Endpoints {
 impl Endpoints {
     /// Starts with the node that served the dashboard.
     #[must_use]
-    pub fn new(own: String) -> Self {
+    pub(crate) fn new(own: String) -> Self {
         Self { known: vec![own], at: 0, failures: 0 }
     }
 
     /// Returns the current node.
     #[must_use]
-    pub fn current(&self) -> &str {
+    pub(crate) fn current(&self) -> &str {
         self.known.get(self.at).map_or("", String::as_str)
     }
 
     /// Returns true if the current node is the one that served the dashboard.
     #[must_use]
-    pub const fn is_own(&self) -> bool {
+    pub(crate) const fn is_own(&self) -> bool {
         self.at == 0
     }
 
     /// Records that the current node responded.
-    pub const fn succeeded(&mut self) {
+    pub(crate) const fn succeeded(&mut self) {
         self.failures = 0;
     }
 
     /// Records a failure and moves to the next node. Returns true at the end of a round. In a large cluster, each round
     /// tries other nodes, but starts with the one that served the dashboard: it may be the only one within reach.
-    pub fn failed(&mut self) -> bool {
+    pub(crate) fn failed(&mut self) -> bool {
         self.failures += 1;
         if self.failures >= ROUND_MAX && self.known.len() > ROUND_MAX {
             self.known[1..].rotate_left(self.at);
@@ -81,7 +81,7 @@ impl Endpoints {
     }
 
     /// Updates the addresses, keeping the current node. Running nodes are tried before those that are down.
-    pub fn learn<'a>(&mut self, nodes: impl Iterator<Item = &'a NodeView>) {
+    pub(crate) fn learn<'a>(&mut self, nodes: impl Iterator<Item = &'a NodeView>) {
         let current = self.current().to_owned();
         let own = self.known.first().cloned();
         let mut nodes: Vec<_> =

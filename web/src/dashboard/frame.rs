@@ -21,30 +21,30 @@ use crate::model::node_status::Failures;
 
 /// The frame's properties.
 #[derive(PartialEq, Properties)]
-pub struct Props {
+pub(crate) struct Props {
     /// The current page.
-    pub route: Route,
+    pub(crate) route: Route,
     /// The session.
-    pub session: Session,
+    pub(crate) session: Session,
     /// The stream's state.
-    pub live: Live,
+    pub(crate) live: Live,
     /// The name of the cluster.
-    pub cluster_name: Option<String>,
+    pub(crate) cluster_name: Option<String>,
     /// The reason to show the sign-in form.
-    pub prompt: Option<Prompt>,
+    pub(crate) prompt: Option<Prompt>,
     /// The warning about stale data, or the news of a failover.
-    pub banner: Html,
+    pub(crate) banner: Html,
     /// The state of the pages with drawings.
-    pub controls: Controls,
+    pub(crate) controls: Controls,
     /// Receives an entered token.
-    pub on_token: Callback<String>,
+    pub(crate) on_token: Callback<String>,
     /// Signs the user out.
-    pub on_sign_out: Callback<()>,
+    pub(crate) on_sign_out: Callback<()>,
 }
 
 /// Renders the frame and the current page.
 #[component]
-pub fn Frame(props: &Props) -> Html {
+pub(crate) fn Frame(props: &Props) -> Html {
     let Props { route, session, live, .. } = props;
     let health = use_health(session, live);
     // The drawings name the same states as the node table.

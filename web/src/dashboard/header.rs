@@ -11,7 +11,7 @@ use crate::model::StageView;
 
 /// Returns the name of the page to which a route belongs.
 #[must_use]
-pub const fn page_name(route: &Route) -> &'static str {
+pub(crate) const fn page_name(route: &Route) -> &'static str {
     match route {
         Route::Overview => "Overview",
         Route::Keys(_) => "Keys",
@@ -25,26 +25,26 @@ pub const fn page_name(route: &Route) -> &'static str {
 
 /// The header's properties.
 #[derive(PartialEq, Properties)]
-pub struct Props {
+pub(crate) struct Props {
     /// The current page; `None` on the sign-in form.
-    pub route: Option<Route>,
+    pub(crate) route: Option<Route>,
     /// The name of the cluster.
-    pub cluster_name: Option<String>,
+    pub(crate) cluster_name: Option<String>,
     /// The serving node, while it responds.
-    pub node: Option<String>,
+    pub(crate) node: Option<String>,
     /// The health verdict, if the user may see it.
-    pub verdict: Option<Verdict>,
+    pub(crate) verdict: Option<Verdict>,
     /// The user's rights.
-    pub rights: Rights,
+    pub(crate) rights: Rights,
     /// Signs the user out.
-    pub on_sign_out: Callback<()>,
+    pub(crate) on_sign_out: Callback<()>,
     /// Receives the shortcut of a button.
-    pub on_shortcut: Callback<Shortcut>,
+    pub(crate) on_shortcut: Callback<Shortcut>,
 }
 
 /// Renders the header.
 #[component]
-pub fn Header(props: &Props) -> Html {
+pub(crate) fn Header(props: &Props) -> Html {
     let on_theme = props.on_shortcut.reform(|_: MouseEvent| Shortcut::Theme);
     let cluster = props.cluster_name.iter().map(|name| format!("cluster {name}"));
     let source = cluster.chain(props.node.iter().map(|node| format!("via {node}"))).collect::<Vec<_>>().join(" · ");

@@ -11,7 +11,7 @@ use wasm_bindgen_futures::JsFuture;
 use web_sys::{AbortController, Headers, ReadableStreamDefaultReader, RequestInit};
 
 /// The content type of JSON.
-pub const JSON: &str = "application/json";
+pub(crate) const JSON: &str = "application/json";
 /// The default timeout, in milliseconds.
 const TIMEOUT_MS: u32 = 10_000;
 /// The codes of 5xx errors that a node returns before it executes anything.
@@ -20,7 +20,7 @@ const NOT_EXECUTED: [&str; 4] = ["not_ready", "shutting_down", "clock_off", "upg
 /// A request to a node.
 #[derive(Clone, Debug)]
 #[must_use]
-pub struct Request {
+pub(crate) struct Request {
     method: &'static str,
     path: String,
     headers: Vec<(&'static str, String)>,
@@ -34,34 +34,34 @@ impl Request {
     }
 
     /// Creates a GET request. The path includes the query.
-    pub fn get(path: impl Into<String>) -> Self {
+    pub(crate) fn get(path: impl Into<String>) -> Self {
         Self::new("GET", path.into())
     }
 
     /// Creates a POST request.
-    pub fn post(path: impl Into<String>) -> Self {
+    pub(crate) fn post(path: impl Into<String>) -> Self {
         Self::new("POST", path.into())
     }
 
     /// Adds a header.
-    pub fn header(mut self, name: &'static str, value: impl Into<String>) -> Self {
+    pub(crate) fn header(mut self, name: &'static str, value: impl Into<String>) -> Self {
         self.headers.push((name, value.into()));
         self
     }
 
     /// Sets the body.
-    pub fn bytes(mut self, content_type: &str, body: Vec<u8>) -> Self {
+    pub(crate) fn bytes(mut self, content_type: &str, body: Vec<u8>) -> Self {
         self.body = Some(body);
         self.header("content-type", content_type)
     }
 
     /// Sets a JSON body.
-    pub fn json(self, body: &impl Serialize) -> Self {
+    pub(crate) fn json(self, body: &impl Serialize) -> Self {
         self.bytes(JSON, serde_json::to_vec(body).expect("all map keys are strings"))
     }
 
     /// Sets the timeout. For a stream, it ends when the headers arrive.
-    pub const fn timeout_ms(mut self, timeout_ms: u32) -> Self {
+    pub(crate) const fn timeout_ms(mut self, timeout_ms: u32) -> Self {
         self.timeout_ms = timeout_ms;
         self
     }
@@ -83,18 +83,18 @@ impl Request {
 
 /// A complete response, of any status.
 #[derive(Clone, Debug)]
-pub struct Response {
+pub(crate) struct Response {
     /// The status code.
-    pub status: u16,
+    pub(crate) status: u16,
     /// The body.
-    pub body: Vec<u8>,
+    pub(crate) body: Vec<u8>,
     headers: Headers,
 }
 
 impl Response {
     /// Returns the value of a header.
     #[must_use]
-    pub fn header(&self, name: &str) -> Option<String> {
+    pub(crate) fn header(&self, name: &str) -> Option<String> {
         self.headers.get(name).ok().flatten()
     }
 
@@ -102,7 +102,7 @@ impl Response {
     ///
     /// # Errors
     /// Fails with the node's error otherwise.
-    pub fn success(self) -> Result<Self, Error> {
+    pub(crate) fn success(self) -> Result<Self, Error> {
         if (200..300).contains(&self.status) { Ok(self) } else { Err(Error::of(self.status, &self.body)) }
     }
 
@@ -110,7 +110,7 @@ impl Response {
     ///
     /// # Errors
     /// Fails if the body is not a `T`.
-    pub fn json<'a, T: Deserialize<'a>>(&'a self) -> Result<T, Error> {
+    pub(crate) fn json<'a, T: Deserialize<'a>>(&'a self) -> Result<T, Error> {
         serde_json::from_slice(&self.body)
             .map_err(|error| Error::Invalid(format!("cannot parse the node's response: {error}")))
     }
@@ -133,7 +133,7 @@ pub enum Error {
 impl Error {
     /// Parses an error response. One that a proxy has sent gets an empty code.
     #[must_use]
-    pub fn of(status: u16, body: &[u8]) -> Self {
+    pub(crate) fn of(status: u16, body: &[u8]) -> Self {
         let response = serde_json::from_slice(body).unwrap_or_else(|_| {
             let message = format!("the request failed with HTTP status {status}");
             ErrorResponse { error: ErrorBody { message, ..ErrorBody::default() }, context: None }
@@ -143,32 +143,32 @@ impl Error {
 
     /// Returns the status code, if a response arrived.
     #[must_use]
-    pub const fn status(&self) -> Option<u16> {
+    pub(crate) const fn status(&self) -> Option<u16> {
         if let Self::Status(status, _) = self { Some(*status) } else { None }
     }
 
     /// Returns the error response.
     #[must_use]
-    pub fn body(&self) -> Option<&ErrorResponse> {
+    pub(crate) fn body(&self) -> Option<&ErrorResponse> {
         if let Self::Status(_, body) = self { Some(body) } else { None }
     }
 
     /// Returns the API's error code.
     #[must_use]
-    pub fn code(&self) -> Option<&str> {
+    pub(crate) fn code(&self) -> Option<&str> {
         self.body().map(|body| body.error.code.as_str())
     }
 
     /// Returns true if the request certainly changed nothing.
     #[must_use]
-    pub fn changed_nothing(&self) -> bool {
+    pub(crate) fn changed_nothing(&self) -> bool {
         self.status().is_some_and(|status| (400..500).contains(&status))
             || self.code().is_some_and(|code| NOT_EXECUTED.contains(&code))
     }
 }
 
 /// Aborts a request when it is dropped.
-pub struct AbortGuard(AbortController);
+pub(crate) struct AbortGuard(AbortController);
 
 impl Drop for AbortGuard {
     fn drop(&mut self) {
@@ -177,21 +177,21 @@ impl Drop for AbortGuard {
 }
 
 /// The body of a streaming response. Dropping it aborts the request.
-pub struct Chunks {
+pub(crate) struct Chunks {
     reader: ReadableStreamDefaultReader,
     abort: AbortGuard,
 }
 
 impl Chunks {
     /// Returns the next chunk, or `None` once the stream has ended or broken.
-    pub async fn next(&self) -> Option<Vec<u8>> {
+    pub(crate) async fn next(&self) -> Option<Vec<u8>> {
         let result = JsFuture::from(self.reader.read()).await.ok()?;
         Some(Reflect::get(&result, &"value".into()).ok()?.dyn_into::<Uint8Array>().ok()?.to_vec())
     }
 
     /// Returns a guard that ends the stream when it is dropped, even during [`Self::next`].
     #[must_use]
-    pub fn abort_guard(&self) -> AbortGuard {
+    pub(crate) fn abort_guard(&self) -> AbortGuard {
         AbortGuard(self.abort.0.clone())
     }
 }

@@ -3,9 +3,6 @@
 use std::cell::RefCell;
 use std::rc::Rc;
 
-use quorate_core::id::Key;
-use yew::Callback;
-
 use super::failover::Contact;
 use crate::model::Snapshot;
 use crate::model::live::cluster::Cluster;
@@ -13,19 +10,17 @@ use crate::views::common::msg::Dispatch;
 
 /// The stream's state at one revision.
 #[derive(Clone)]
-pub struct Live {
+pub(crate) struct Live {
     /// The model that the drawings show.
-    pub snapshot: Snapshot,
+    pub(crate) snapshot: Snapshot,
     /// The nodes' reports.
-    pub cluster: Rc<RefCell<Cluster>>,
+    pub(crate) cluster: Rc<RefCell<Cluster>>,
     /// The state of the connection. The reports are current only while it is `Connected`.
-    pub contact: Contact,
+    pub(crate) contact: Contact,
     /// The node that serves the dashboard.
-    pub served_by: Option<String>,
-    /// Sets the key whose replicas the stream reports to [`Cluster::key`].
-    pub watch: Callback<Option<Key>>,
+    pub(crate) served_by: Option<String>,
     /// The callback for user actions in the drawings and the inspector.
-    pub dispatch: Dispatch,
+    pub(crate) dispatch: Dispatch,
 }
 
 impl PartialEq for Live {
@@ -36,6 +31,6 @@ impl PartialEq for Live {
 
 /// Returns true while the tab is in the background.
 #[must_use]
-pub fn is_hidden() -> bool {
+pub(crate) fn is_hidden() -> bool {
     gloo::utils::document().hidden()
 }

@@ -6,7 +6,7 @@ use super::rights::{Rights, Role};
 use super::route::{KeysRoute, Route};
 
 /// Explains how to enable the controls that need a role. Empty if they are enabled.
-pub fn read_only(rights: &Rights, needed: Role) -> Html {
+pub(crate) fn read_only(rights: &Rights, needed: Role) -> Html {
     if rights.permits(needed) {
         return Html::default();
     }
@@ -39,13 +39,13 @@ pub fn read_only(rights: &Rights, needed: Role) -> Html {
 }
 
 /// Renders the flag that admits this page's address.
-pub fn allow_origin() -> Html {
+pub(crate) fn allow_origin() -> Html {
     let origin = gloo::utils::window().location().origin().unwrap_or_default();
     html! { <code>{format!("--allow-origin '{}'", origin.replace('\'', "%27"))}</code> }
 }
 
 /// Explains why a prefix-limited token cannot open a page.
-pub fn limited(rights: &Rights) -> Html {
+pub(crate) fn limited(rights: &Rights) -> Html {
     let link = |prefix: &String| {
         let href = Route::Keys(KeysRoute { prefix: prefix.clone(), ..KeysRoute::default() }).href();
         html! { <li><a class="mono" {href}>{prefix}</a></li> }

@@ -11,7 +11,7 @@ use super::live::is_hidden;
 /// Calls `poll` now, every `interval_ms` while the tab is visible, and when it becomes visible. Starts again with the
 /// current `poll` when `dependencies` or the interval change.
 #[hook]
-pub fn use_poll<D, F>(dependencies: D, interval_ms: u32, poll: F)
+pub(crate) fn use_poll<D, F>(dependencies: D, interval_ms: u32, poll: F)
 where
     D: PartialEq + 'static,
     F: Fn() + 'static,

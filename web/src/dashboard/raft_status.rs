@@ -13,24 +13,24 @@ const CANDIDATES_MAX: usize = 8;
 
 /// A member of the Raft group.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Member {
+pub(crate) struct Member {
     /// Its node.
-    pub node: NodeId,
+    pub(crate) node: NodeId,
     /// False for a learner.
-    pub is_voter: bool,
+    pub(crate) is_voter: bool,
     /// The number of the leader's entries that it lacks, if a leader has reported that.
-    pub lag: Option<u64>,
+    pub(crate) lag: Option<u64>,
     /// The state that it reported, or the reason why there is none.
-    pub state: Result<RaftMemberView, String>,
+    pub(crate) state: Result<RaftMemberView, String>,
 }
 
 /// The Raft group, as of one poll.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Group {
     /// True if it serves clients.
-    pub is_open: bool,
+    pub(crate) is_open: bool,
     /// Its members, by name.
-    pub members: Vec<Member>,
+    pub(crate) members: Vec<Member>,
     /// The leader's state before the others were queried.
     leader_before: Option<RaftMemberView>,
 }
@@ -38,7 +38,7 @@ pub struct Group {
 impl Group {
     /// Returns the view for the drawing.
     #[must_use]
-    pub fn view(&self) -> StrongView {
+    pub(crate) fn view(&self) -> StrongView {
         let voters = self.members.iter().filter(|member| member.is_voter).count();
         let mut states: Vec<RaftMemberView> =
             self.members.iter().filter_map(|member| member.state.clone().ok()).collect();
@@ -61,7 +61,7 @@ impl Group {
 ///
 /// # Errors
 /// Fails if the serving node does not respond, or no node reports a Raft group.
-pub async fn poll(session: &Session, running: &[NodeId]) -> Result<Group, String> {
+pub(crate) async fn poll(session: &Session, running: &[NodeId]) -> Result<Group, String> {
     let status = status(session, running).await?;
     // Query the leader first. In the meantime, every follower has had time to receive its entries.
     let leader_before = match &status.leader {

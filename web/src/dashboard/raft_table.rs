@@ -18,18 +18,18 @@ const POLL_INTERVAL_MS: u32 = 1_000;
 
 /// The table's properties.
 #[derive(PartialEq, Properties)]
-pub struct Props {
+pub(crate) struct Props {
     /// The session.
-    pub session: Session,
+    pub(crate) session: Session,
     /// The stream's state.
-    pub live: Live,
+    pub(crate) live: Live,
     /// Receives the result of each poll, and `None` when polling ends.
-    pub on_poll: Callback<Option<Result<Group, String>>>,
+    pub(crate) on_poll: Callback<Option<Result<Group, String>>>,
 }
 
 /// Polls the Raft group while it is shown, and renders the table of its members.
 #[component]
-pub fn RaftMembers(props: &Props) -> Html {
+pub(crate) fn RaftMembers(props: &Props) -> Html {
     let group = use_state(|| None::<Group>);
     let (is_polling, is_closed) = (use_mut_ref(|| false), use_mut_ref(|| false));
     let (on_close, closed) = (props.on_poll.clone(), is_closed.clone());

@@ -4,7 +4,7 @@ use quorate_api::WhoamiResponse;
 
 /// The role of a token. Each includes the ones before it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Role {
+pub(crate) enum Role {
     /// Reads data and inspects the cluster.
     Read,
     /// Also writes data.
@@ -16,7 +16,7 @@ pub enum Role {
 impl Role {
     /// Returns its name in the tokens file.
     #[must_use]
-    pub const fn name(self) -> &'static str {
+    pub(crate) const fn name(self) -> &'static str {
         match self {
             Self::Read => "read",
             Self::Write => "write",
@@ -27,23 +27,23 @@ impl Role {
 
 /// The user's permissions on the serving node. The default is read-only.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Rights {
+pub(crate) struct Rights {
     /// The token's name.
-    pub name: Option<String>,
+    pub(crate) name: Option<String>,
     /// The token's role; `None` if the node requires no token.
-    pub role: Option<Role>,
+    pub(crate) role: Option<Role>,
     /// The key prefixes to which the token is limited; empty for all keys.
-    pub prefixes: Vec<String>,
+    pub(crate) prefixes: Vec<String>,
     /// True if the node lets this page write without the admin role.
-    pub dashboard_write: bool,
+    pub(crate) dashboard_write: bool,
     /// True if the page was loaded from an address that the node does not know, such as a proxy's. It can only read.
-    pub is_origin_rejected: bool,
+    pub(crate) is_origin_rejected: bool,
 }
 
 impl Rights {
     /// Returns the rights that a node reported. An unknown role counts as `read`.
     #[must_use]
-    pub fn of(whoami: &WhoamiResponse) -> Self {
+    pub(crate) fn of(whoami: &WhoamiResponse) -> Self {
         let role = |name: &str| [Role::Write, Role::Admin].into_iter().find(|role| role.name() == name);
         Self {
             name: whoami.name.clone(),
@@ -56,7 +56,7 @@ impl Rights {
 
     /// Returns true if the node accepts requests from this page that need the role.
     #[must_use]
-    pub fn permits(&self, needed: Role) -> bool {
+    pub(crate) fn permits(&self, needed: Role) -> bool {
         let page_may_write = !self.is_origin_rejected && (self.dashboard_write || self.role == Some(Role::Admin));
         let page_may = needed == Role::Read || page_may_write;
         page_may && self.role.is_none_or(|role| role >= needed)
@@ -64,25 +64,25 @@ impl Rights {
 
     /// Returns true if keys can be written.
     #[must_use]
-    pub fn can_write(&self) -> bool {
+    pub(crate) fn can_write(&self) -> bool {
         self.permits(Role::Write)
     }
 
     /// Returns true if the membership and the layout can be changed.
     #[must_use]
-    pub fn can_admin(&self) -> bool {
+    pub(crate) fn can_admin(&self) -> bool {
         self.permits(Role::Admin)
     }
 
     /// Returns true if the token is limited to prefixes, and so cannot inspect the cluster.
     #[must_use]
-    pub const fn is_limited(&self) -> bool {
+    pub(crate) const fn is_limited(&self) -> bool {
         !self.prefixes.is_empty()
     }
 
     /// Returns true if the token covers a key, or all keys with this prefix.
     #[must_use]
-    pub fn allows(&self, key: &str) -> bool {
+    pub(crate) fn allows(&self, key: &str) -> bool {
         !self.is_limited() || self.prefixes.iter().any(|prefix| key.starts_with(prefix))
     }
 }

@@ -27,7 +27,7 @@ const FIXED: [(&str, Route); 11] = [
 
 /// The two kinds of keys, which are independent of each other.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
-pub enum Keyspace {
+pub(crate) enum Keyspace {
     /// Eventually consistent keys.
     #[default]
     Eventual,
@@ -38,7 +38,7 @@ pub enum Keyspace {
 impl Keyspace {
     /// Returns its name in addresses.
     #[must_use]
-    pub const fn name(self) -> &'static str {
+    pub(crate) const fn name(self) -> &'static str {
         match self {
             Self::Eventual => "eventual",
             Self::Strong => "strong",
@@ -48,18 +48,18 @@ impl Keyspace {
 
 /// The parameters of the Keys page.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct KeysRoute {
+pub(crate) struct KeysRoute {
     /// The kind of keys.
-    pub keyspace: Keyspace,
+    pub(crate) keyspace: Keyspace,
     /// The open key.
-    pub key: Option<String>,
+    pub(crate) key: Option<String>,
     /// The prefix of the listed keys.
-    pub prefix: String,
+    pub(crate) prefix: String,
 }
 
 /// A view of the Trace page that is not a stage view.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum TraceView {
+pub(crate) enum TraceView {
     /// The space-time diagram.
     Messages,
     /// The vector clock timeline.
@@ -68,7 +68,7 @@ pub enum TraceView {
 
 /// A page and its parameters.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub enum Route {
+pub(crate) enum Route {
     /// The cluster's health.
     #[default]
     Overview,
@@ -87,19 +87,19 @@ pub enum Route {
 impl Route {
     /// Returns the page of a key.
     #[must_use]
-    pub fn key(keyspace: Keyspace, key: &str) -> Self {
+    pub(crate) fn key(keyspace: Keyspace, key: &str) -> Self {
         Self::Keys(KeysRoute { keyspace, key: Some(key.to_owned()), ..KeysRoute::default() })
     }
 
     /// Returns the page of a node.
     #[must_use]
-    pub fn node(name: &str) -> Self {
+    pub(crate) fn node(name: &str) -> Self {
         Self::Nodes(Some(name.to_owned()))
     }
 
     /// Returns the page in the address bar.
     #[must_use]
-    pub fn current() -> Self {
+    pub(crate) fn current() -> Self {
         Self::parse(&window().location().hash().unwrap_or_default()).unwrap_or(Self::Unknown)
     }
 
@@ -128,7 +128,7 @@ impl Route {
 
     /// Returns the address, for a link.
     #[must_use]
-    pub fn href(&self) -> String {
+    pub(crate) fn href(&self) -> String {
         let encode = |text| utf8_percent_encode(text, ESCAPED);
         match self {
             Self::Nodes(Some(name)) => format!("#/nodes/{}", encode(name)),
@@ -147,13 +147,13 @@ impl Route {
     }
 
     /// Goes to the page.
-    pub fn go(&self) {
+    pub(crate) fn go(&self) {
         // Setting a fragment cannot fail.
         drop(window().location().set_hash(&self.href()));
     }
 
     /// Goes to the page without adding an entry to the browser's history.
-    pub fn replace(&self) {
+    pub(crate) fn replace(&self) {
         drop(window().location().replace(&self.href()));
     }
 }

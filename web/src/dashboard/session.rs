@@ -9,18 +9,18 @@ use super::http::{Chunks, Error, Exchange, Request, Response};
 use super::rights::Rights;
 
 /// The status of a request without a valid token.
-pub const UNAUTHORIZED: u16 = 401;
+pub(crate) const UNAUTHORIZED: u16 = 401;
 
 /// The status of an invalid request.
 const BAD_REQUEST: u16 = 400;
 
 /// A node and the credentials for it. It changes only on failover, on sign-in, and when the rights change.
 #[derive(Clone, Default, PartialEq)]
-pub struct Session {
+pub(crate) struct Session {
     /// `http://host:port`, without a trailing slash.
-    pub base: String,
+    pub(crate) base: String,
     /// What the user may do.
-    pub rights: Rights,
+    pub(crate) rights: Rights,
     /// The bearer token; empty for none.
     pub(super) token: String,
     /// The cluster ID that every request names; `None` if the node's release would not allow the header.
@@ -36,7 +36,7 @@ pub struct Session {
 impl Session {
     /// Returns the same session on the node at `host:port`, which the browser may be unable to reach.
     #[must_use]
-    pub fn at(&self, address: &str) -> Self {
+    pub(crate) fn at(&self, address: &str) -> Self {
         let scheme = self.base.split_once("://").map_or("http", |(scheme, _)| scheme);
         Self { base: format!("{scheme}://{address}"), on_unauthorized: Callback::noop(), ..self.clone() }
     }
@@ -45,7 +45,7 @@ impl Session {
     ///
     /// # Errors
     /// Fails like [`Self::call`].
-    pub async fn get<T: DeserializeOwned>(&self, path: &str) -> Result<T, Error> {
+    pub(crate) async fn get<T: DeserializeOwned>(&self, path: &str) -> Result<T, Error> {
         self.call(Request::get(path)).await.map_err(|error| match error {
             // After a failover, the browser hides such a release's 404, which has no CORS headers.
             Error::NoResponse(_) if self.is_older_release => {
@@ -59,7 +59,7 @@ impl Session {
     ///
     /// # Errors
     /// Fails like [`Self::call`], or if the serving node is of a release that cannot relay requests.
-    pub async fn get_from<T: DeserializeOwned>(&self, node: &str, path: &str) -> Result<T, Error> {
+    pub(crate) async fn get_from<T: DeserializeOwned>(&self, node: &str, path: &str) -> Result<T, Error> {
         #[derive(Deserialize)]
         struct Responder {
             node_id: String,
@@ -81,7 +81,7 @@ impl Session {
     ///
     /// # Errors
     /// Fails if the node does not respond, responds with an error, or sends something other than a `T`.
-    pub async fn call<T: DeserializeOwned>(&self, request: Request) -> Result<T, Error> {
+    pub(crate) async fn call<T: DeserializeOwned>(&self, request: Request) -> Result<T, Error> {
         self.send(request).await?.success()?.json()
     }
 
@@ -89,7 +89,7 @@ impl Session {
     ///
     /// # Errors
     /// Fails if the node does not respond.
-    pub async fn send(&self, request: Request) -> Result<Response, Error> {
+    pub(crate) async fn send(&self, request: Request) -> Result<Response, Error> {
         self.start(request).await?.finish().await
     }
 
@@ -97,7 +97,7 @@ impl Session {
     ///
     /// # Errors
     /// Fails if the node does not respond, or responds with an error.
-    pub async fn stream(&self, request: Request) -> Result<Chunks, Error> {
+    pub(crate) async fn stream(&self, request: Request) -> Result<Chunks, Error> {
         let exchange = self.start(request).await?;
         if exchange.status() == 200 {
             return exchange.into_chunks();

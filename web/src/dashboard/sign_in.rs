@@ -11,7 +11,7 @@ const STORAGE_KEY: &str = "quorate.token";
 
 /// The reason why the form is shown.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Prompt {
+pub(crate) enum Prompt {
     /// No token has been entered.
     Required,
     /// A token has been entered, and the node has not responded yet.
@@ -45,12 +45,12 @@ fn storage() -> Option<Storage> {
 
 /// Returns this tab's token; empty for none.
 #[must_use]
-pub fn stored_token() -> String {
+pub(crate) fn stored_token() -> String {
     storage().and_then(|storage| storage.get_item(STORAGE_KEY).ok().flatten()).unwrap_or_default()
 }
 
 /// Stores this tab's token; an empty one removes it. Without storage, the user signs in again after a reload.
-pub fn store_token(token: &str) {
+pub(crate) fn store_token(token: &str) {
     if let Some(storage) = storage() {
         drop(if token.is_empty() { storage.remove_item(STORAGE_KEY) } else { storage.set_item(STORAGE_KEY, token) });
     }
@@ -63,16 +63,16 @@ fn is_unencrypted() -> bool {
 
 /// The form's properties.
 #[derive(PartialEq, Properties)]
-pub struct Props {
+pub(crate) struct Props {
     /// The reason why it is shown.
-    pub prompt: Prompt,
+    pub(crate) prompt: Prompt,
     /// Receives the entered token.
-    pub on_token: Callback<String>,
+    pub(crate) on_token: Callback<String>,
 }
 
 /// Renders the form.
 #[component]
-pub fn SignIn(props: &Props) -> Html {
+pub(crate) fn SignIn(props: &Props) -> Html {
     let field = use_node_ref();
     use_effect_with((), |()| focus_on("#token"));
     let (input, on_token) = (field.clone(), props.on_token.clone());

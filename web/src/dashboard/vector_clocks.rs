@@ -25,11 +25,11 @@ const SHOWN_MAX: usize = 200;
 
 /// The timeline's properties.
 #[derive(PartialEq, Properties)]
-pub struct Props {
+pub(crate) struct Props {
     /// The session.
-    pub session: Session,
+    pub(crate) session: Session,
     /// The stream's state.
-    pub live: Live,
+    pub(crate) live: Live,
 }
 
 /// The part of one node's operation log that has been read.
@@ -65,7 +65,7 @@ impl Log {
 
 /// Renders the timeline.
 #[component]
-pub fn Clocks(props: &Props) -> Html {
+pub(crate) fn Clocks(props: &Props) -> Html {
     let chosen = use_state(|| None::<String>);
     let redraw = use_force_update();
     let cluster = props.live.cluster.borrow();

@@ -2,7 +2,7 @@
 
 /// How healthy the cluster is.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Level {
+pub(crate) enum Level {
     /// No node has reported it.
     #[default]
     Unknown,
@@ -17,7 +17,7 @@ pub enum Level {
 impl Level {
     /// Returns its CSS class.
     #[must_use]
-    pub const fn class(self) -> &'static str {
+    pub(crate) const fn class(self) -> &'static str {
         match self {
             Self::Unknown => "unknown",
             Self::Healthy => "healthy",
@@ -28,7 +28,7 @@ impl Level {
 
     /// Returns a symbol that tells the levels apart without colour.
     #[must_use]
-    pub const fn symbol(self) -> &'static str {
+    pub(crate) const fn symbol(self) -> &'static str {
         match self {
             Self::Unknown => "○",
             Self::Healthy => "●",
@@ -40,9 +40,9 @@ impl Level {
 
 /// The cluster's health in a word or two.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Verdict {
+pub(crate) struct Verdict {
     /// The severity.
-    pub level: Level,
+    pub(crate) level: Level,
     /// The text.
-    pub label: String,
+    pub(crate) label: String,
 }

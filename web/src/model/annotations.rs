@@ -28,7 +28,7 @@ pub enum Edit {
 /// The annotations of the drawing on the stage.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
 #[serde(default, deny_unknown_fields)]
-pub struct Annotations {
+pub(crate) struct Annotations {
     /// The names of the picked events.
     pub(crate) events: Vec<String>,
     points: Vec<u8>,

@@ -28,19 +28,19 @@ pub enum Axis {
 
 /// The camera.
 #[derive(Clone, Debug, PartialEq)]
-pub struct Camera {
+pub(crate) struct Camera {
     /// The axis along the lanes.
-    pub axis: Axis,
+    pub(crate) axis: Axis,
     /// The zoom factor. At 1 the window suits the playback speed; larger values zoom in.
-    pub zoom: f64,
+    pub(crate) zoom: f64,
     /// The end of the window; `None` while the camera follows the clock.
-    pub end: Option<Time>,
+    pub(crate) end: Option<Time>,
     /// The filter for messages and events.
-    pub filter: Filter,
+    pub(crate) filter: Filter,
     /// The item under the pointer or with keyboard focus.
-    pub focus: Option<Selection>,
+    pub(crate) focus: Option<Selection>,
     /// The number of changes so far.
-    pub changes: u64,
+    pub(crate) changes: u64,
 }
 
 impl Default for Camera {
@@ -73,7 +73,7 @@ pub enum Change {
 
 impl Camera {
     /// Applies a change.
-    pub fn apply(&mut self, change: Change, now: Time, speed: Speed) {
+    pub(crate) fn apply(&mut self, change: Change, now: Time, speed: Speed) {
         self.changes += 1;
         let (start, end) = self.window(now, speed);
         let width = end.since(start);
@@ -114,7 +114,7 @@ impl Camera {
 
     /// Returns the start and end of the window on the time axis.
     #[must_use]
-    pub fn window(&self, now: Time, speed: Speed) -> (Time, Time) {
+    pub(crate) fn window(&self, now: Time, speed: Speed) -> (Time, Time) {
         let zoomed = |screen| speed.cluster_time(screen).div_f64(self.zoom).max(Duration::from_nanos(100));
         let (back, ahead) = (zoomed(LOOK_BACK), zoomed(LOOK_AHEAD));
         match self.end {

@@ -11,7 +11,7 @@ const LEAD_MAX_MS: f64 = 100.0;
 
 /// The simulated time that is displayed.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
-pub struct Clock {
+pub(crate) struct Clock {
     playback: Playback,
     /// The simulated time per second and the time not to pass, if these override the playback speed.
     rate: Option<(Duration, Time)>,
@@ -32,7 +32,7 @@ impl Clock {
 
     /// Returns the simulated time to display at browser time `wall_ms`.
     #[must_use]
-    pub fn at(&self, wall_ms: f64) -> Time {
+    pub(crate) fn at(&self, wall_ms: f64) -> Time {
         if !self.is_running() {
             return self.playback.now;
         }
@@ -46,7 +46,7 @@ impl Clock {
 
     /// Returns whether simulated time is advancing.
     #[must_use]
-    pub fn is_running(&self) -> bool {
+    pub(crate) fn is_running(&self) -> bool {
         self.playback.playing && !self.playback.settling && !self.playback.behind && !self.playback.seeking
     }
 }

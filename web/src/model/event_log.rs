@@ -10,7 +10,7 @@ use quorate_core::membership::Change;
 use quorate_core::time::Time;
 
 /// Maximum number of events kept.
-pub const EVENTS_MAX: usize = 50_000;
+pub(crate) const EVENTS_MAX: usize = 50_000;
 /// Maximum number of events in a causal cone. Larger cones are truncated.
 const CONE_MAX: usize = 20_000;
 /// Maximum number of effects waiting for a cause that has not arrived.
@@ -36,7 +36,7 @@ struct Entry {
 
 /// The recent events, numbered in order of arrival.
 #[derive(Clone, Debug)]
-pub struct Log {
+pub(crate) struct Log {
     entries: VecDeque<Entry>,
     evicted: u64,
     limit: usize,
@@ -63,7 +63,7 @@ impl Default for Log {
 impl Log {
     /// Creates an empty log that keeps at most `limit` events.
     #[must_use]
-    pub fn with_limit(limit: usize) -> Self {
+    pub(crate) fn with_limit(limit: usize) -> Self {
         Self {
             entries: VecDeque::new(),
             evicted: 0,
@@ -80,7 +80,7 @@ impl Log {
     }
 
     /// Adds an event, unless it is a duplicate.
-    pub fn add(&mut self, event: &Event) {
+    pub(crate) fn add(&mut self, event: &Event) {
         if self.numbers.contains_key(&event.id) {
             return;
         }
@@ -114,7 +114,7 @@ impl Log {
     }
 
     /// Drops the events from `at` onwards, which are about to be replayed.
-    pub fn forget_from(&mut self, at: Time) {
+    pub(crate) fn forget_from(&mut self, at: Time) {
         while self.entries.back().is_some_and(|entry| entry.latest >= at) {
             self.forget_newest();
         }
@@ -151,43 +151,38 @@ impl Log {
 
     /// Returns the number of events kept.
     #[must_use]
-    pub fn len(&self) -> usize {
+    #[cfg(test)]
+    pub(crate) fn len(&self) -> usize {
         self.entries.len()
-    }
-
-    /// Returns whether the log is empty.
-    #[must_use]
-    pub fn is_empty(&self) -> bool {
-        self.entries.is_empty()
     }
 
     /// Returns the number of an event that is still in the log.
     #[must_use]
-    pub fn number(&self, id: EventId) -> Option<u64> {
+    pub(crate) fn number(&self, id: EventId) -> Option<u64> {
         self.numbers.get(&id).copied()
     }
 
     /// Returns the event with this number.
     #[must_use]
-    pub fn get(&self, number: u64) -> Option<&Event> {
+    pub(crate) fn get(&self, number: u64) -> Option<&Event> {
         self.entry(number).map(|entry| &entry.event)
     }
 
     /// Returns the event with this id.
     #[must_use]
-    pub fn find(&self, id: EventId) -> Option<&Event> {
+    pub(crate) fn find(&self, id: EventId) -> Option<&Event> {
         self.get(self.number(id)?)
     }
 
     /// Returns the number of an event's direct cause.
     #[must_use]
-    pub fn cause(&self, number: u64) -> Option<u64> {
+    pub(crate) fn cause(&self, number: u64) -> Option<u64> {
         let cause = self.entry(number)?.cause;
         self.entry(cause).map(|_| cause)
     }
 
     /// Returns the direct effects of an event, newest first.
-    pub fn effects(&self, number: u64) -> impl Iterator<Item = u64> {
+    pub(crate) fn effects(&self, number: u64) -> impl Iterator<Item = u64> {
         let first = self.entry(number).map_or(NONE, |entry| entry.newest_effect);
         std::iter::successors(Some(first), |effect| self.entry(*effect).map(|entry| entry.older_sibling))
             .take_while(|effect| self.entry(*effect).is_some())
@@ -195,13 +190,13 @@ impl Log {
 
     /// Returns the root of an event's causal chain.
     #[must_use]
-    pub fn root(&self, number: u64) -> u64 {
+    pub(crate) fn root(&self, number: u64) -> u64 {
         std::iter::successors(Some(number), |number| self.cause(*number)).take(CONE_MAX).last().unwrap_or(number)
     }
 
     /// Returns the causal past of an event, including itself.
     #[must_use]
-    pub fn past(&self, number: u64) -> BTreeSet<u64> {
+    pub(crate) fn past(&self, number: u64) -> BTreeSet<u64> {
         self.cone(number, |log, number, next| {
             next.extend(log.cause(number));
             next.extend(log.joins.get(&number).into_iter().flatten());
@@ -210,7 +205,7 @@ impl Log {
 
     /// Returns the causal future of an event, including itself.
     #[must_use]
-    pub fn future(&self, number: u64) -> BTreeSet<u64> {
+    pub(crate) fn future(&self, number: u64) -> BTreeSet<u64> {
         self.cone(number, |log, number, next| {
             next.extend(log.effects(number));
             next.extend(log.joined_by.get(&number).into_iter().flatten());
@@ -218,7 +213,7 @@ impl Log {
     }
 
     /// Returns the events in an inclusive time range with their numbers, oldest first.
-    pub fn between(&self, from: Time, to: Time) -> impl DoubleEndedIterator<Item = (u64, &Event)> {
+    pub(crate) fn between(&self, from: Time, to: Time) -> impl DoubleEndedIterator<Item = (u64, &Event)> {
         let first = self.entries.partition_point(|entry| entry.latest < from);
         let end = self.entries.partition_point(|entry| entry.latest <= to);
         // A few events arrive out of order, so also scan those just past the end.
@@ -230,12 +225,12 @@ impl Log {
     }
 
     /// Returns the events that created or proposed a version of any key, in order of arrival.
-    pub fn writes(&self) -> impl DoubleEndedIterator<Item = &Event> {
+    pub(crate) fn writes(&self) -> impl DoubleEndedIterator<Item = &Event> {
         self.writes.iter().filter_map(|number| self.get(*number))
     }
 
     /// Returns the membership changes, oldest first, without scanning the other events.
-    pub fn member_changes(&self) -> impl DoubleEndedIterator<Item = (&Event, &Change)> {
+    pub(crate) fn member_changes(&self) -> impl DoubleEndedIterator<Item = (&Event, &Change)> {
         self.member_changes.iter().filter_map(|number| match self.get(*number)? {
             event @ Event { kind: EventKind::MemberChanged { change }, .. } => Some((event, change)),
             _ => None,
@@ -244,7 +239,7 @@ impl Log {
 
     /// Returns the key of an event, or of its nearest cause that has one.
     #[must_use]
-    pub fn key(&self, number: u64) -> Option<&Key> {
+    pub(crate) fn key(&self, number: u64) -> Option<&Key> {
         let chain = std::iter::successors(Some(number), |number| self.cause(*number));
         chain.take(KEY_STEPS_MAX).find_map(|number| self.get(number)?.kind.key())
     }

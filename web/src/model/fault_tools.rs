@@ -66,7 +66,7 @@ pub enum Tool {
 impl Tool {
     /// Returns the label in a menu.
     #[must_use]
-    pub const fn label(self) -> &'static str {
+    pub(crate) const fn label(self) -> &'static str {
         match self {
             Self::Crash => "Crash",
             Self::Stop => "Stop",
@@ -93,7 +93,7 @@ impl Tool {
 
     /// Returns the tooltip.
     #[must_use]
-    pub const fn hint(self) -> &'static str {
+    pub(crate) const fn hint(self) -> &'static str {
         match self {
             Self::Crash => "Crash: kill the process; its disk is kept",
             Self::Stop => "Stop: shut the process down gracefully",
@@ -120,7 +120,7 @@ impl Tool {
 
     /// Returns whether this tool is among those that a lesson allows.
     #[must_use]
-    pub fn is_in(self, allowed: &[LessonTool]) -> bool {
+    pub(crate) fn is_in(self, allowed: &[LessonTool]) -> bool {
         // These are variants of other tools, which a lesson leaves out to keep its menus small.
         let is_variant = matches!(self, Self::Stop | Self::CutOneWay | Self::Lossy);
         let sample = self.actions(&[node_name(0), node_name(1)], 3, |_| true);
@@ -131,7 +131,7 @@ impl Tool {
     ///
     /// # Errors
     /// Returns a message that explains which targets the tool needs.
-    pub fn actions(
+    pub(crate) fn actions(
         self,
         targets: &[NodeId],
         nodes: usize,

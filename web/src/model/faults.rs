@@ -14,7 +14,7 @@ use crate::text::format;
 
 /// An ongoing fault.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Fault {
+pub(crate) enum Fault {
     /// A process that is down.
     Down {
         /// The node.
@@ -55,7 +55,7 @@ pub enum Fault {
 
 /// A fault of a host whose process is not down.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum HostFault {
+pub(crate) enum HostFault {
     /// The process is paused.
     Paused,
     /// The process handles every input with this delay.
@@ -66,7 +66,7 @@ pub enum HostFault {
 
 impl HostFault {
     /// Returns the faults of a host.
-    pub fn of(machine: &HostView) -> impl Iterator<Item = Self> {
+    pub(crate) fn of(machine: &HostView) -> impl Iterator<Item = Self> {
         let paused = machine.paused.then_some(Self::Paused);
         let slow = (!machine.slow_by.is_zero()).then_some(Self::Slow(machine.slow_by));
         let clock = (machine.clock_ahead_ms != 0).then_some(Self::Clock(machine.clock_ahead_ms));
@@ -75,7 +75,7 @@ impl HostFault {
 
     /// Returns a short label.
     #[must_use]
-    pub const fn title(self) -> &'static str {
+    pub(crate) const fn title(self) -> &'static str {
         match self {
             Self::Paused => "paused",
             Self::Slow(_) => "slow",
@@ -86,7 +86,7 @@ impl HostFault {
 
     /// Returns the size of the delay or skew, or an empty string for a pause.
     #[must_use]
-    pub fn extent(self) -> String {
+    pub(crate) fn extent(self) -> String {
         match self {
             Self::Paused => String::new(),
             Self::Slow(by) => format!("by {}", format::duration(by)),
@@ -106,7 +106,7 @@ impl HostFault {
 impl Fault {
     /// Returns a short description.
     #[must_use]
-    pub fn title(&self) -> String {
+    pub(crate) fn title(&self) -> String {
         match self {
             Self::Down { node, stopped: true } => format!("{node} stopped"),
             Self::Down { node, stopped: false } => format!("{node} crashed"),
@@ -130,7 +130,7 @@ impl Fault {
 
     /// Returns the start time, if the view state has it.
     #[must_use]
-    pub const fn since(&self) -> Option<Time> {
+    pub(crate) const fn since(&self) -> Option<Time> {
         match self {
             Self::Down { .. } | Self::Machine { .. } => None,
             Self::Partition { since, .. } | Self::Link { since, .. } => Some(*since),
@@ -139,7 +139,7 @@ impl Fault {
 
     /// Returns the label of the button that clears the fault.
     #[must_use]
-    pub const fn remedy(&self) -> &'static str {
+    pub(crate) const fn remedy(&self) -> &'static str {
         match self {
             Self::Down { .. } => "Restart",
             Self::Machine { ailment: HostFault::Paused, .. } => "Resume",
@@ -150,7 +150,7 @@ impl Fault {
 
     /// Returns the actions that clear the fault.
     #[must_use]
-    pub fn remedies(&self) -> Vec<Action> {
+    pub(crate) fn remedies(&self) -> Vec<Action> {
         match self {
             Self::Down { node, .. } => vec![Action::Restart { node: node.clone() }],
             Self::Machine { node, ailment } => vec![ailment.fix(node.clone())],
@@ -171,7 +171,7 @@ impl Fault {
 
 /// Builds the action that configures one direction of a link.
 #[must_use]
-pub fn link(from: &NodeId, to: &NodeId, cut: bool, loss_per_million: u32) -> Action {
+pub(crate) fn link(from: &NodeId, to: &NodeId, cut: bool, loss_per_million: u32) -> Action {
     Action::Link { from: from.clone(), to: to.clone(), cut, loss_per_million, latency: Duration::ZERO }
 }
 
@@ -188,7 +188,7 @@ fn side(group: &[NodeId]) -> String {
 
 /// Returns all active faults: processes first, then hosts, then the network.
 #[must_use]
-pub fn active(view: &ClusterView) -> Vec<Fault> {
+pub(crate) fn active(view: &ClusterView) -> Vec<Fault> {
     let down = view.nodes.iter().filter(|node| node.process != ProcessState::Running);
     let mut faults: Vec<_> = down
         .map(|node| Fault::Down { node: node.node.clone(), stopped: node.process == ProcessState::Stopped })
@@ -204,7 +204,7 @@ pub fn active(view: &ClusterView) -> Vec<Fault> {
 
 /// Returns the network faults among these nodes.
 #[must_use]
-pub fn of_links(nodes: &[NodeView], broken: &[LinkView]) -> Vec<Fault> {
+pub(crate) fn of_links(nodes: &[NodeView], broken: &[LinkView]) -> Vec<Fault> {
     let Some((groups, since)) = partition(nodes, broken) else {
         return links(&broken.iter().collect::<Vec<_>>());
     };

@@ -9,7 +9,7 @@ use crate::text::describe;
 
 /// The category of a message or event.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Family {
+pub(crate) enum Family {
     /// Client requests and responses.
     Client,
     /// Replica reads and writes, and their responses.
@@ -26,11 +26,11 @@ pub enum Family {
 
 impl Family {
     /// Every family.
-    pub const ALL: [Self; 6] = [Self::Client, Self::Copy, Self::Hint, Self::Repair, Self::Gossip, Self::Raft];
+    pub(crate) const ALL: [Self; 6] = [Self::Client, Self::Copy, Self::Hint, Self::Repair, Self::Gossip, Self::Raft];
 
     /// Returns the name used after `kind:` in a filter.
     #[must_use]
-    pub const fn word(self) -> &'static str {
+    pub(crate) const fn word(self) -> &'static str {
         match self {
             Self::Client => "client",
             Self::Copy => "copy",
@@ -43,7 +43,7 @@ impl Family {
 
     /// Returns the family of a message.
     #[must_use]
-    pub const fn of(kind: MessageKind) -> Self {
+    pub(crate) const fn of(kind: MessageKind) -> Self {
         match kind {
             MessageKind::Client
             | MessageKind::ClientAnswer
@@ -77,13 +77,13 @@ impl Family {
 
     /// Returns true for the background messages that the diagram folds away: gossip, and Raft's control messages.
     #[must_use]
-    pub const fn is_background(kind: MessageKind) -> bool {
+    pub(crate) const fn is_background(kind: MessageKind) -> bool {
         matches!((Self::of(kind), kind), (Self::Gossip, _) | (_, MessageKind::Seat))
     }
 
     /// Returns the family of an event, or `None` if the event concerns a whole node.
     #[must_use]
-    pub const fn of_event(kind: &EventKind) -> Option<Self> {
+    pub(crate) const fn of_event(kind: &EventKind) -> Option<Self> {
         if let Some(message) = kind.message() {
             return Some(Self::of(message));
         }
@@ -120,9 +120,9 @@ impl Family {
 
 /// A filter.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Filter {
+pub(crate) struct Filter {
     /// The filter as typed.
-    pub text: String,
+    pub(crate) text: String,
     families: Vec<Family>,
     nodes: Vec<String>,
     keys: Vec<String>,
@@ -132,7 +132,7 @@ pub struct Filter {
 impl Filter {
     /// Parses a filter.
     #[must_use]
-    pub fn read(text: &str) -> Self {
+    pub(crate) fn read(text: &str) -> Self {
         let mut filter = Self { text: text.into(), ..Self::default() };
         for word in text.split_whitespace() {
             let family = |name: &str| Family::ALL.into_iter().find(|family| family.word() == name.to_lowercase());
@@ -148,7 +148,7 @@ impl Filter {
 
     /// Returns the filter text with a family added, or removed if it is present.
     #[must_use]
-    pub fn toggled(&self, family: Family) -> String {
+    pub(crate) fn toggled(&self, family: Family) -> String {
         let word = format!("kind:{}", family.word());
         let mut words: Vec<_> = self.text.split_whitespace().filter(|other| *other != word).collect();
         if !self.families.contains(&family) {
@@ -159,25 +159,25 @@ impl Filter {
 
     /// Returns true if the filter names a family.
     #[must_use]
-    pub fn has(&self, family: Family) -> bool {
+    pub(crate) fn has(&self, family: Family) -> bool {
         self.families.contains(&family)
     }
 
     /// Returns true if the filter names any family.
     #[must_use]
-    pub const fn names_families(&self) -> bool {
+    pub(crate) const fn names_families(&self) -> bool {
         !self.families.is_empty()
     }
 
     /// Returns true if the filter is empty and so matches everything.
     #[must_use]
-    pub fn is_open(&self) -> bool {
+    pub(crate) fn is_open(&self) -> bool {
         self.text.trim().is_empty()
     }
 
     /// Returns true if a message matches.
     #[must_use]
-    pub fn shows(&self, arrow: &Arrow) -> bool {
+    pub(crate) fn shows(&self, arrow: &Arrow) -> bool {
         if self.is_open() {
             return true;
         }
@@ -190,7 +190,7 @@ impl Filter {
 
     /// Returns true if an event matches. `key` is the key that the event concerns.
     #[must_use]
-    pub fn shows_event(&self, event: &Event, key: Option<&Key>) -> bool {
+    pub(crate) fn shows_event(&self, event: &Event, key: Option<&Key>) -> bool {
         if self.is_open() {
             return true;
         }

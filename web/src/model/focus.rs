@@ -13,59 +13,59 @@ use super::traffic;
 
 /// An optional part of a drawing.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Layer {
+pub(crate) struct Layer {
     /// Its name in demo and lesson files.
-    pub name: &'static str,
+    pub(crate) name: &'static str,
     /// Its label in the sandbox's menu; `None` if only files can choose it.
-    pub label: Option<&'static str>,
+    pub(crate) label: Option<&'static str>,
     /// True if it is shown unless other layers are chosen.
-    pub is_default: bool,
+    pub(crate) is_default: bool,
 }
 
 /// The subject of the drawing on the stage.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Focus {
+pub(crate) struct Focus {
     /// The names of the layers to show; `None` shows the drawing's defaults.
-    pub layers: Option<BTreeSet<String>>,
+    pub(crate) layers: Option<BTreeSet<String>>,
     /// The nodes that the drawing is about; empty leaves the choice to the drawing.
-    pub nodes: Vec<NodeId>,
+    pub(crate) nodes: Vec<NodeId>,
     /// The start of the demo step on display; `None` outside demos.
-    pub step_start: Option<Time>,
+    pub(crate) step_start: Option<Time>,
     /// The kinds of traffic that a lesson is about; `None` shows all.
-    pub traffic: Option<Vec<Traffic>>,
+    pub(crate) traffic: Option<Vec<Traffic>>,
     /// The tools of a lesson; `None` allows every action.
-    pub tools: Option<Vec<LessonTool>>,
+    pub(crate) tools: Option<Vec<LessonTool>>,
     /// True if messages may be dropped and delayed, whatever the tools.
-    pub allows_messages: bool,
+    pub(crate) allows_messages: bool,
     /// True if a lesson's clients use strong keys.
-    pub is_strong: bool,
+    pub(crate) is_strong: bool,
     /// The picked events and the linearization points.
-    pub annotations: Annotations,
+    pub(crate) annotations: Annotations,
 }
 
 impl Focus {
     /// Describes the first of these actions that the lesson does not allow. A control for them must not be offered.
     #[must_use]
-    pub fn forbidden(&self, actions: &[Action]) -> Option<&'static str> {
+    pub(crate) fn forbidden(&self, actions: &[Action]) -> Option<&'static str> {
         let needs_tool = |action: &&Action| !(self.allows_messages && matches!(action, Action::Message { .. }));
         actions.iter().filter(needs_tool).find_map(|action| lesson::forbidden(self.tools.as_ref()?, action))
     }
 
     /// Returns true if the layer is to be drawn.
     #[must_use]
-    pub fn shows(&self, layer: &Layer) -> bool {
+    pub(crate) fn shows(&self, layer: &Layer) -> bool {
         self.layers.as_ref().map_or(layer.is_default, |names| names.contains(layer.name))
     }
 
     /// Returns true if messages of this kind are to be drawn.
     #[must_use]
-    pub fn shows_message(&self, kind: MessageKind) -> bool {
+    pub(crate) fn shows_message(&self, kind: MessageKind) -> bool {
         self.shows_traffic(Some(traffic::of_message(kind)))
     }
 
     /// Returns true if traffic of this kind is to be shown. What is not traffic is always shown.
     #[must_use]
-    pub fn shows_traffic(&self, kind: Option<Traffic>) -> bool {
+    pub(crate) fn shows_traffic(&self, kind: Option<Traffic>) -> bool {
         self.traffic.as_ref().zip(kind).is_none_or(|(shown, kind)| shown.contains(&kind))
     }
 }

@@ -6,7 +6,7 @@ use quorate_core::view::{MemberView, NodeView, ProcessState};
 
 /// The state in which an observer sees a subject, ordered by severity.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum SeenState {
+pub(crate) enum SeenState {
     /// The observer is down and has no view.
     Down,
     /// The observer is the subject.
@@ -28,7 +28,7 @@ pub enum SeenState {
 impl SeenState {
     /// Returns the state of a member entry, without comparing it to other observers.
     #[must_use]
-    pub const fn of(known: &MemberView) -> Self {
+    pub(crate) const fn of(known: &MemberView) -> Self {
         match known.state {
             _ if known.stopped => Self::Gone,
             State::Left => Self::Gone,
@@ -40,7 +40,7 @@ impl SeenState {
 
     /// Returns its name.
     #[must_use]
-    pub const fn name(self) -> &'static str {
+    pub(crate) const fn name(self) -> &'static str {
         match self {
             Self::Down => "down",
             Self::Own => "the node itself",
@@ -56,9 +56,9 @@ impl SeenState {
 
 /// The whole matrix, stored sparsely: 1,000 nodes have a million cells, of which few are interesting.
 #[derive(Clone, Debug)]
-pub struct StateMatrix {
+pub(crate) struct StateMatrix {
     /// The cells that are not plain `Alive`, sorted by the indices of observer and subject.
-    pub notable: Vec<((usize, usize), SeenState)>,
+    pub(crate) notable: Vec<((usize, usize), SeenState)>,
 }
 
 impl StateMatrix {
@@ -110,7 +110,7 @@ impl StateMatrix {
 
     /// Returns the state in which an observer sees a subject.
     #[must_use]
-    pub fn belief(&self, observer: usize, subject: usize) -> SeenState {
+    pub(crate) fn belief(&self, observer: usize, subject: usize) -> SeenState {
         let found = self.notable.binary_search_by_key(&(observer, subject), |(of, _)| *of);
         found.map_or(SeenState::Alive, |at| self.notable[at].1)
     }
@@ -118,7 +118,7 @@ impl StateMatrix {
 
 /// Returns the observer's entry for a member. `at` is the index where it usually is.
 #[must_use]
-pub fn member<'a>(observer: &'a NodeView, at: usize, subject: &NodeId) -> Option<&'a MemberView> {
+pub(crate) fn member<'a>(observer: &'a NodeView, at: usize, subject: &NodeId) -> Option<&'a MemberView> {
     // Comparing `NodeId`s takes three times as long as comparing strings, and 1,000 nodes need a million comparisons.
     let expected = observer.members.get(at).filter(|member| member.node.as_str() == subject.as_str());
     expected.or_else(|| observer.members.iter().find(|member| member.node == *subject))

@@ -90,7 +90,7 @@ impl Bucket {
 
 /// A metric.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Metric {
+pub(crate) enum Metric {
     /// p50 latency, in milliseconds.
     LatencyMedian,
     /// p99 latency, in milliseconds.
@@ -117,12 +117,12 @@ pub enum Metric {
 
 /// The metrics of a run so far.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Metrics {
+pub(crate) struct Metrics {
     begin: Time,
     bucket_width: Duration,
     buckets: Vec<Bucket>,
     /// Events that were skipped at high speed.
-    pub missing: u64,
+    pub(crate) missing: u64,
 }
 
 impl Default for Metrics {
@@ -133,7 +133,7 @@ impl Default for Metrics {
 
 impl Metrics {
     /// Counts an event.
-    pub fn event(&mut self, event: &Event) {
+    pub(crate) fn event(&mut self, event: &Event) {
         self.add(event.at, |bucket| {
             bucket.events += 1;
             match event.kind {
@@ -145,7 +145,7 @@ impl Metrics {
     }
 
     /// Counts events that were skipped at high speed up to `at`.
-    pub fn miss(&mut self, at: Time, events: u64) {
+    pub(crate) fn miss(&mut self, at: Time, events: u64) {
         self.missing += events;
         let events = u32::try_from(events).unwrap_or(u32::MAX);
         self.add(at, |bucket| bucket.events = bucket.events.saturating_add(events));
@@ -153,7 +153,7 @@ impl Metrics {
 
     /// Counts a completed operation; call it once for each. `sight` is the freshness of a read, and `messages` the
     /// number of messages between nodes that the operation caused.
-    pub fn operation(&mut self, operation: &OperationView, sight: Option<Sight>, messages: u32) {
+    pub(crate) fn operation(&mut self, operation: &OperationView, sight: Option<Sight>, messages: u32) {
         let (Some(ended), Some(outcome)) = (operation.ended_at, &operation.outcome) else { return };
         let failed = matches!(outcome, OutcomeView::Failed { code, .. } if code != "not_found");
         self.add(ended, |bucket| {
@@ -166,17 +166,17 @@ impl Metrics {
     }
 
     /// Records the number of pending hints.
-    pub fn hints(&mut self, at: Time, hints: u64) {
+    pub(crate) fn hints(&mut self, at: Time, hints: u64) {
         self.add(at, |bucket| bucket.hints = bucket.hints.max(Some(hints)));
     }
 
     /// Records the cumulative repair traffic since the start of the run.
-    pub fn repair_bytes(&mut self, at: Time, bytes: u64) {
+    pub(crate) fn repair_bytes(&mut self, at: Time, bytes: u64) {
         self.add(at, |bucket| bucket.repair_bytes = bucket.repair_bytes.max(Some(bytes)));
     }
 
     /// Drops everything from `at` onwards, where the run diverged.
-    pub fn forget_from(&mut self, at: Time) {
+    pub(crate) fn forget_from(&mut self, at: Time) {
         let kept = self.index(at).unwrap_or(0);
         self.buckets.truncate(kept);
         if self.buckets.is_empty() {
@@ -186,20 +186,20 @@ impl Metrics {
 
     /// Returns the start of the first bucket and the end of the last.
     #[must_use]
-    pub fn span(&self) -> (Time, Time) {
+    pub(crate) fn span(&self) -> (Time, Time) {
         let count = u32::try_from(self.buckets.len()).unwrap_or(u32::MAX);
         (self.begin, self.begin + self.bucket_width.saturating_mul(count))
     }
 
     /// Returns the width of a bucket.
     #[must_use]
-    pub const fn stretch(&self) -> Duration {
+    pub(crate) const fn stretch(&self) -> Duration {
         self.bucket_width
     }
 
     /// Returns a metric for each bucket, oldest first, with `None` where there are no samples.
     #[must_use]
-    pub fn series(&self, figure: Metric) -> Vec<Option<f64>> {
+    pub(crate) fn series(&self, figure: Metric) -> Vec<Option<f64>> {
         let seconds = self.bucket_width.as_secs_f64();
         let mut repair_bytes = None;
         let value = |bucket: &Bucket| {
@@ -228,7 +228,7 @@ impl Metrics {
 
     /// Returns how soon reads saw writes, over the whole run.
     #[must_use]
-    pub fn freshness(&self) -> Freshness {
+    pub(crate) fn freshness(&self) -> Freshness {
         let mut whole = Freshness::default();
         self.buckets.iter().for_each(|bucket| whole.merge(&bucket.freshness));
         whole
@@ -271,7 +271,7 @@ impl Metrics {
 /// Returns the SVG path of a line chart of this size, with gaps where there are no samples. `most` is the value at the
 /// top edge.
 #[must_use]
-pub fn path(series: &[Option<f64>], width: f64, height: f64, most: f64) -> String {
+pub(crate) fn path(series: &[Option<f64>], width: f64, height: f64, most: f64) -> String {
     let step = width / series.len().max(1) as f64;
     let mut path = String::new();
     let mut drawing = false;
@@ -291,7 +291,7 @@ pub fn path(series: &[Option<f64>], width: f64, height: f64, most: f64) -> Strin
 /// Returns the SVG path of a bar chart that is one unit high, with one unit of width per value. The tallest bar reaches
 /// the top edge.
 #[must_use]
-pub fn bars(series: &[Option<f64>]) -> String {
+pub(crate) fn bars(series: &[Option<f64>]) -> String {
     let most = series.iter().flatten().fold(1.0, |most, value| value.max(most));
     let bar = |(index, value): (usize, &Option<f64>)| format!("M{index}.5 1v-{:.2}", value.unwrap_or(0.0) / most);
     series.iter().enumerate().map(bar).collect()
@@ -299,7 +299,7 @@ pub fn bars(series: &[Option<f64>]) -> String {
 
 /// Rounds a value up to 1, 2 or 5 times a power of ten, for the top of an axis.
 #[must_use]
-pub fn ceiling(value: f64) -> f64 {
+pub(crate) fn ceiling(value: f64) -> f64 {
     if value <= 1.0 {
         return 1.0;
     }

@@ -10,7 +10,7 @@ use quorate_core::view::{ClusterView, NodeView, ProcessState};
 
 /// The status of a node, as the majority of the other running nodes see it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum NodeStatus {
+pub(crate) enum NodeStatus {
     /// Crashed.
     Crashed,
     /// Shut down gracefully.
@@ -32,7 +32,7 @@ const NO_REPORTS: &str = "it sends no reports";
 
 /// Returns true if the view comes from the node itself. Otherwise its keys, hints and members are unknown.
 #[must_use]
-pub fn is_reporting(node: &NodeView) -> bool {
+pub(crate) fn is_reporting(node: &NodeView) -> bool {
     node.process == ProcessState::Running && node.not_ready.as_deref() != Some(NO_REPORTS)
 }
 

@@ -9,7 +9,7 @@ use crate::text::format;
 
 /// Summarises the outcome of an operation and returns its CSS class. A stale read is labelled as such.
 #[must_use]
-pub fn summary(operation: &OperationView, operations: &BTreeMap<u64, OperationView>) -> (String, &'static str) {
+pub(crate) fn summary(operation: &OperationView, operations: &BTreeMap<u64, OperationView>) -> (String, &'static str) {
     let (said, class) = match &operation.outcome {
         None if operation.votes.is_empty() => return ("sent".into(), "open"),
         None => return (format::count(operation.votes.len(), "response"), "open"),

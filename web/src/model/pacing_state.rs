@@ -10,17 +10,17 @@ use super::region_state::RegionState;
 
 /// The state of automatic speed, narration and undo.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Pacing {
+pub(crate) struct Pacing {
     /// True at automatic speed.
-    pub is_auto: bool,
+    pub(crate) is_auto: bool,
     /// True if there is a press to undo.
-    pub can_undo: bool,
+    pub(crate) can_undo: bool,
     /// True if no further consequence is expected.
-    pub is_resting: bool,
+    pub(crate) is_resting: bool,
     /// The latest action or consequence; `None` at manual speeds and after a seek.
-    pub sentence: Option<String>,
+    pub(crate) sentence: Option<String>,
     /// The simulated time since the previous sentence, if it was skipped.
-    pub skipped: Option<Duration>,
+    pub(crate) skipped: Option<Duration>,
     /// The simulated time per second and the time not to pass, if these override the playback speed.
     pub(crate) rate: Option<(Duration, Time)>,
     /// N, R and W in effect, here and in the branch beside. Frames have no field for them.

@@ -10,13 +10,13 @@ use crate::text::format;
 
 /// Returns true if a version is a part of a CRDT, or a changed TTL.
 #[must_use]
-pub fn has_parts(versions: &[VersionView]) -> bool {
+pub(crate) fn has_parts(versions: &[VersionView]) -> bool {
     versions.iter().any(|version| version.part.is_some())
 }
 
 /// Returns the type of CRDT whose value a version contributes to.
 #[must_use]
-pub const fn crdt_type(part: Option<PartKind>) -> Option<CrdtType> {
+pub(crate) const fn crdt_type(part: Option<PartKind>) -> Option<CrdtType> {
     match part {
         Some(PartKind::Counter) => Some(CrdtType::Counter),
         Some(PartKind::Member) => Some(CrdtType::Set),
@@ -27,7 +27,7 @@ pub const fn crdt_type(part: Option<PartKind>) -> Option<CrdtType> {
 
 /// Describes each sibling in at most `letters` characters. A CRDT is one sibling.
 #[must_use]
-pub fn siblings(versions: &[VersionView], letters: usize) -> Vec<String> {
+pub(crate) fn siblings(versions: &[VersionView], letters: usize) -> Vec<String> {
     // Concurrent removals from a set may leave nothing but their tombstones.
     let is_deleted = |version: &VersionView| version.value.is_none() && version.deadline_ms.is_none();
     if !has_parts(versions) && (versions.is_empty() || !versions.iter().all(is_deleted)) {
@@ -57,13 +57,13 @@ pub fn siblings(versions: &[VersionView], letters: usize) -> Vec<String> {
 
 /// Returns the number of [`siblings`].
 #[must_use]
-pub fn sibling_count(versions: &[VersionView]) -> usize {
+pub(crate) fn sibling_count(versions: &[VersionView]) -> usize {
     siblings(versions, 1).len()
 }
 
 /// Returns the name in the text of a member.
 #[must_use]
-pub fn member_name(text: &str) -> &str {
+pub(crate) fn member_name(text: &str) -> &str {
     text.strip_prefix('+').unwrap_or(text)
 }
 

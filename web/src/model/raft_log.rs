@@ -6,7 +6,7 @@ use crate::text::{describe, format};
 
 /// States the leader and the quorum size, or why there is no leader.
 #[must_use]
-pub fn headline(group: &StrongView) -> String {
+pub(crate) fn headline(group: &StrongView) -> String {
     let voters = group.seats.iter().filter(|member| member.role != RaftRole::Learner).count() + group.down.len();
     let majority = format!("Quorum: {} of {voters}.", group.majority);
     let leading: Vec<&RaftMemberView> = group.seats.iter().filter(|member| member.role == RaftRole::Leader).collect();
@@ -28,7 +28,7 @@ pub fn headline(group: &StrongView) -> String {
 
 /// Describes a member's vote and its progress, with a single index if its whole log is durable and applied.
 #[must_use]
-pub fn progress(member: &RaftMemberView) -> String {
+pub(crate) fn progress(member: &RaftMemberView) -> String {
     let RaftMemberView { last, saved, committed, applied, .. } = member;
     let vote = match &member.vote {
         // In a pre-vote, a candidate may have voted for another node in its term.
@@ -45,7 +45,7 @@ pub fn progress(member: &RaftMemberView) -> String {
 
 /// Describes an entry of a member's log, and how far it has got there.
 #[must_use]
-pub fn describe_entry(member: &RaftMemberView, entry: &EntryView) -> String {
+pub(crate) fn describe_entry(member: &RaftMemberView, entry: &EntryView) -> String {
     let states = [(member.applied, "applied"), (member.committed, "committed"), (member.saved, "on disk")];
     let state = states.into_iter().find(|(upto, _)| entry.index <= *upto).map_or("in memory", |(_, state)| state);
     let content = describe::entry_in_full(&entry.content);
@@ -54,7 +54,7 @@ pub fn describe_entry(member: &RaftMemberView, entry: &EntryView) -> String {
 
 /// Counts missing acks in words.
 #[must_use]
-pub const fn more_acks(needed: u64) -> &'static str {
+pub(crate) const fn more_acks(needed: u64) -> &'static str {
     match needed {
         1 => "one more ack",
         2 => "two more acks",
@@ -64,7 +64,7 @@ pub const fn more_acks(needed: u64) -> &'static str {
 
 /// Explains why entries are not committed, from the leaders' state or the lack of a leader.
 #[must_use]
-pub fn waits(group: &StrongView) -> Vec<String> {
+pub(crate) fn waits(group: &StrongView) -> Vec<String> {
     let mut reasons = Vec::new();
     for member in group.seats.iter().filter(|member| member.role == RaftRole::Leader) {
         let waiting = |entry: &&EntryView| entry.wait.is_some();

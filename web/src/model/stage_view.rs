@@ -31,7 +31,7 @@ pub enum StageView {
 
 impl StageView {
     /// The views of the menu, in its order. The others suit only short runs, and are opened by demos.
-    pub const ALL: [Self; 8] = [
+    pub(crate) const ALL: [Self; 8] = [
         Self::Ring,
         Self::Quorum,
         Self::Gossip,
@@ -44,13 +44,13 @@ impl StageView {
 
     /// Returns the views for a real or a simulated cluster. A real cluster has no `Metrics` view, because that counts
     /// only traced requests and could be mistaken for the total. The dashboard shows exact metrics instead.
-    pub fn of(is_real: bool) -> impl DoubleEndedIterator<Item = Self> + Clone {
+    pub(crate) fn of(is_real: bool) -> impl DoubleEndedIterator<Item = Self> + Clone {
         Self::ALL.into_iter().filter(move |view| !is_real || *view != Self::Metrics)
     }
 
     /// Returns its label in the menu.
     #[must_use]
-    pub const fn label(self) -> &'static str {
+    pub(crate) const fn label(self) -> &'static str {
         match self {
             Self::Ring => "Ring",
             Self::Gossip => "Gossip",

@@ -41,73 +41,73 @@ const MOMENTS_MAX: usize = 4_096;
 
 /// The last observed change of the selection.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct LastChange {
+pub(crate) struct LastChange {
     of: Selection,
     /// The time at which it was observed.
-    pub at: Time,
+    pub(crate) at: Time,
     /// The changes, one per line.
-    pub lines: Vec<String>,
+    pub(crate) lines: Vec<String>,
 }
 
 /// The state of the UI.
 #[derive(Clone, Debug, Default)]
 pub struct Model {
     /// The initial configuration of the simulation.
-    pub setting: Setting,
+    pub(crate) setting: Setting,
     /// The playback state.
     pub playback: Playback,
     /// The state of automatic speed, narration and undo.
-    pub pacing: Pacing,
+    pub(crate) pacing: Pacing,
     /// The display clock.
-    pub clock: Clock,
+    pub(crate) clock: Clock,
     /// The target of a seek in progress.
-    pub sought: Option<Time>,
+    pub(crate) sought: Option<Time>,
     /// The cluster.
-    pub view: ClusterView,
+    pub(crate) view: ClusterView,
     /// The stored keys and the previous ring, which only the simulator knows.
-    pub distribution: Distribution,
+    pub(crate) distribution: Distribution,
     /// The watched key.
-    pub key: Option<KeyView>,
+    pub(crate) key: Option<KeyView>,
     /// That key on the disks, which only the simulator knows.
-    pub key_on_disk: Option<KeyOnDisk>,
+    pub(crate) key_on_disk: Option<KeyOnDisk>,
     /// The recent past.
-    pub trace: Trace,
+    pub(crate) trace: Trace,
     /// The events as sentences.
-    pub story: Story,
+    pub(crate) story: Story,
     /// Recent client operations by id. It holds at least as many as a frame, or evicted ones would be counted again.
-    pub operations: BTreeMap<u64, OperationView>,
+    pub(crate) operations: BTreeMap<u64, OperationView>,
     /// The subject of the inspector.
-    pub selection: Selection,
+    pub(crate) selection: Selection,
     /// The key of the lesson, which the stage shows even while a node is selected.
-    pub topic: Option<Key>,
+    pub(crate) topic: Option<Key>,
     /// The view on the stage.
-    pub stage: StageView,
+    pub(crate) stage: StageView,
     /// The subject of its drawing.
-    pub focus: Focus,
+    pub(crate) focus: Focus,
     /// The Merkle trees that the user chose.
-    pub trees_chosen: Option<TreePair>,
+    pub(crate) trees_chosen: Option<TreePair>,
     /// The watched Merkle trees.
-    pub trees: Option<TreePairView>,
+    pub(crate) trees: Option<TreePairView>,
     /// The two versions of a key that the user chose to compare.
-    pub versions_chosen: Option<(Key, [Dot; 2])>,
+    pub(crate) versions_chosen: Option<(Key, [Dot; 2])>,
     /// The options of future client requests.
-    pub asking: ConsistencyOptions,
+    pub(crate) asking: ConsistencyOptions,
     /// The bookmarked times.
-    pub bookmarks: BTreeSet<Time>,
+    pub(crate) bookmarks: BTreeSet<Time>,
     /// The targets of the next fault, in the order in which they were marked.
-    pub marked: Vec<NodeId>,
+    pub(crate) marked: Vec<NodeId>,
     /// The times of recent events, in ascending order.
-    pub moments: VecDeque<Time>,
+    pub(crate) moments: VecDeque<Time>,
     /// The actions and branches of the run.
-    pub record: Record,
+    pub(crate) record: Record,
     /// The invariant violations so far.
-    pub violations: Vec<Violation>,
+    pub(crate) violations: Vec<Violation>,
     /// The branch that is shown beside this one.
-    pub beside: Option<Beside>,
+    pub(crate) beside: Option<Beside>,
     /// The time series.
-    pub metrics: Metrics,
+    pub(crate) metrics: Metrics,
     /// The current verdict on each client-visible guarantee.
-    pub findings: Vec<Finding>,
+    pub(crate) findings: Vec<Finding>,
     /// The status of each node, cached per frame because every panel needs it.
     standings: OnceCell<Standings>,
     /// The membership matrix, cached per frame because it is drawn on every animation frame.
@@ -117,30 +117,30 @@ pub struct Model {
     /// The last change of what was selected at that time.
     changed: Option<LastChange>,
     /// The camera of the space-time diagram.
-    pub camera: Camera,
+    pub(crate) camera: Camera,
     /// The number of frames received.
-    pub frames: u64,
+    pub(crate) frames: u64,
     /// The reason why a real cluster shows no strong keys.
-    pub no_strong_keys: Option<String>,
+    pub(crate) no_strong_keys: Option<String>,
     /// The failed nodes in the health of a live cluster.
     pub(crate) failures: Failures,
     /// The regions in the health of a live cluster, if there are several.
     pub(crate) live_regions: Vec<RegionState>,
     /// True for a real cluster, live or recorded. Its clients are anonymous, and faults cannot be injected.
-    pub is_real: bool,
+    pub(crate) is_real: bool,
     /// True for the branch in the side-by-side view, which has no events.
-    pub is_beside: bool,
+    pub(crate) is_beside: bool,
 }
 
 impl Model {
     /// Creates a model of a real cluster.
     #[must_use]
-    pub fn of_running_cluster() -> Self {
+    pub(crate) fn of_running_cluster() -> Self {
         Self { is_real: true, ..Self::default() }
     }
 
     /// Applies an update received at browser time `wall_ms`. Updates from an earlier run are dropped.
-    pub fn absorb(&mut self, update: Update, wall_ms: f64) {
+    pub(crate) fn absorb(&mut self, update: Update, wall_ms: f64) {
         match update {
             Update::Clock(playback) if playback.run == self.playback.run => {
                 self.playback = playback;
@@ -243,13 +243,13 @@ impl Model {
 
     /// Returns the clients to draw.
     #[must_use]
-    pub const fn clients(&self) -> &'static [&'static str] {
+    pub(crate) const fn clients(&self) -> &'static [&'static str] {
         if self.is_real { &[ANONYMOUS_CLIENT] } else { &CLIENTS }
     }
 
     /// Returns the time of the previous event, or a millisecond earlier if none is known.
     #[must_use]
-    pub fn moment_before(&self) -> Time {
+    pub(crate) fn moment_before(&self) -> Time {
         let now = self.playback.now;
         let known = self.moments.iter().rfind(|moment| **moment < now).copied();
         known.unwrap_or_else(|| Time(now.0.saturating_sub(1_000_000)))
@@ -317,13 +317,13 @@ impl Model {
 
     /// Returns the last change of the selection since it was selected.
     #[must_use]
-    pub fn last_change(&self) -> Option<&LastChange> {
+    pub(crate) fn last_change(&self) -> Option<&LastChange> {
         self.changed.as_ref().filter(|change| change.of == self.selection)
     }
 
     /// Builds a model of the side-by-side branch from its view state.
     #[must_use]
-    pub fn of_branch_beside(&self) -> Option<Self> {
+    pub(crate) fn of_branch_beside(&self) -> Option<Self> {
         let beside = self.beside.as_ref()?;
         let branches = self.record.branches.clone();
         let branch = branches.iter().find(|branch| branch.id == beside.branch)?;
@@ -356,7 +356,7 @@ impl Model {
 
     /// Returns the key to watch for the selection.
     #[must_use]
-    pub fn key_to_watch(&self) -> Option<Key> {
+    pub(crate) fn key_to_watch(&self) -> Option<Key> {
         match &self.selection {
             Selection::Key(key) => Some(key.clone()),
             Selection::Operation(id) => {
@@ -380,7 +380,7 @@ impl Model {
     /// Returns the view state of the selection's key, once it has arrived. With several regions, it has the placement
     /// in that of the selected or the latest request.
     #[must_use]
-    pub fn watched_key(&self) -> Option<&KeyView> {
+    pub(crate) fn watched_key(&self) -> Option<&KeyView> {
         let wanted = self.key_to_watch()?;
         let home = self.key.as_ref().filter(|key| key.key == wanted)?;
         self.requested_placement(&wanted).or(Some(home))
@@ -388,7 +388,7 @@ impl Model {
 
     /// Returns the selected operation.
     #[must_use]
-    pub fn selected_operation(&self) -> Option<&OperationView> {
+    pub(crate) fn selected_operation(&self) -> Option<&OperationView> {
         match &self.selection {
             Selection::Operation(id) => self.operations.get(id),
             _ => None,
@@ -396,7 +396,7 @@ impl Model {
     }
 
     /// Sets the selection. If it refers to a key, the Merkle trees of that key replace those that the user chose.
-    pub fn select(&mut self, selection: Selection) {
+    pub(crate) fn select(&mut self, selection: Selection) {
         self.selection = selection;
         if self.key_to_watch().is_some() {
             self.trees_chosen = None;
@@ -404,14 +404,14 @@ impl Model {
     }
 
     /// Puts a view on the stage. The chosen layers belong to the previous view, and are dropped.
-    pub fn show_view(&mut self, view: StageView) {
+    pub(crate) fn show_view(&mut self, view: StageView) {
         if std::mem::replace(&mut self.stage, view) != view {
             self.focus.layers = None;
         }
     }
 
     /// Toggles a bookmark at the current time.
-    pub fn toggle_bookmark(&mut self) {
+    pub(crate) fn toggle_bookmark(&mut self) {
         let now = self.playback.now;
         if !self.bookmarks.remove(&now) {
             self.bookmarks.insert(now);
@@ -420,7 +420,13 @@ impl Model {
 
     /// Builds a client request with the chosen options. A written value expires after `ttl_s` seconds.
     #[must_use]
-    pub fn request(&self, client: String, node: NodeId, operation: ClientOperation, ttl_s: Option<u64>) -> Action {
+    pub(crate) fn request(
+        &self,
+        client: String,
+        node: NodeId,
+        operation: ClientOperation,
+        ttl_s: Option<u64>,
+    ) -> Action {
         // A lesson has no controls for these options, so the choices made in the sandbox do not apply.
         let chosen = if self.focus.tools.is_some() { ConsistencyOptions::default() } else { self.asking };
         let consistency = chosen.within(self.replication());
@@ -429,7 +435,7 @@ impl Model {
 
     /// Returns the targets of a fault: the marked nodes, or else the selected ones.
     #[must_use]
-    pub fn targets(&self) -> Vec<NodeId> {
+    pub(crate) fn targets(&self) -> Vec<NodeId> {
         if !self.marked.is_empty() {
             return self.marked.clone();
         }
@@ -441,7 +447,7 @@ impl Model {
     }
 
     /// Toggles a node's mark for the next fault.
-    pub fn toggle_mark(&mut self, node: &NodeId) {
+    pub(crate) fn toggle_mark(&mut self, node: &NodeId) {
         // The first mark includes the selected node: selecting A and marking B targets both.
         if let (true, Selection::Node(selected)) = (self.marked.is_empty(), &self.selection)
             && selected != node
@@ -456,25 +462,25 @@ impl Model {
 
     /// Returns the node with this name.
     #[must_use]
-    pub fn node(&self, name: &NodeId) -> Option<&NodeView> {
+    pub(crate) fn node(&self, name: &NodeId) -> Option<&NodeView> {
         self.view.nodes.iter().find(|node| node.node == *name)
     }
 
     /// Returns the state in which each node sees each other node.
     #[must_use]
-    pub fn membership(&self) -> &StateMatrix {
+    pub(crate) fn membership(&self) -> &StateMatrix {
         self.matrix.get_or_init(|| StateMatrix::of(&self.view.nodes))
     }
 
     /// Returns whether a node's process is running.
     #[must_use]
-    pub fn runs(&self, node: &NodeId) -> bool {
+    pub(crate) fn runs(&self, node: &NodeId) -> bool {
         self.node(node).is_some_and(|node| node.process == ProcessState::Running)
     }
 
     /// Returns whether a node's data is known: it runs, and in a real cluster also reports.
     #[must_use]
-    pub fn reports(&self, node: &NodeId) -> bool {
+    pub(crate) fn reports(&self, node: &NodeId) -> bool {
         reports(&self.view, node)
     }
 
@@ -514,28 +520,22 @@ impl Model {
     }
 
     /// Returns the host faults of a node that is not down.
-    pub fn host_faults(&self, node: &NodeId) -> impl Iterator<Item = HostFault> {
+    pub(crate) fn host_faults(&self, node: &NodeId) -> impl Iterator<Item = HostFault> {
         let machine = self.view.machines.iter().find(|machine| machine.node == *node);
         machine.into_iter().flat_map(HostFault::of)
     }
 
     /// Returns whether a node's disk has been copied by the current time.
     #[must_use]
-    pub fn has_disk_copy(&self, wanted: &NodeId) -> bool {
+    pub(crate) fn has_disk_copy(&self, wanted: &NodeId) -> bool {
         let past = self.record.steps.iter().take_while(|step| step.at <= self.playback.now);
         past.into_iter()
             .any(|step| matches!(&step.action, Action::Disk { node, fault: DiskFault::Copied } if node == wanted))
     }
 
-    /// Returns the number of running nodes.
-    #[must_use]
-    pub fn running(&self) -> usize {
-        self.view.nodes.iter().filter(|node| node.process == ProcessState::Running).count()
-    }
-
     /// Returns the status of a node, and the nodes that suspect it.
     #[must_use]
-    pub fn standing(&self, node: &NodeView) -> (NodeStatus, Vec<NodeId>) {
+    pub(crate) fn standing(&self, node: &NodeView) -> (NodeStatus, Vec<NodeId>) {
         let known = self.standings.get_or_init(|| node_status::of(&self.view)).get(&node.node).cloned();
         let (status, suspecters) = known.unwrap_or((NodeStatus::Alive, Vec::new()));
         // A region that is cut off keeps serving, whatever the others think of its nodes.
@@ -548,26 +548,26 @@ impl Model {
 
     /// Returns the displayed time at browser time `wall_ms`.
     #[must_use]
-    pub fn now(&self, wall_ms: f64) -> Time {
+    pub(crate) fn now(&self, wall_ms: f64) -> Time {
         self.clock.at(wall_ms)
     }
 
     /// Converts a time of the run to the true wall-clock time, in milliseconds since the Unix epoch.
     #[must_use]
-    pub const fn wall_ms(&self, at: Time) -> u64 {
+    pub(crate) const fn wall_ms(&self, at: Time) -> u64 {
         (self.view.wall_ms + at.as_ms()).saturating_sub(self.view.now.as_ms())
     }
 
     /// Returns true if the diagram shows a message. The kinds in the user's filter replace those of a lesson.
     #[must_use]
-    pub fn diagram_shows(&self, arrow: &Arrow) -> bool {
+    pub(crate) fn diagram_shows(&self, arrow: &Arrow) -> bool {
         let filter = &self.camera.filter;
         (filter.names_families() || self.focus.shows_message(arrow.kind)) && filter.shows(arrow)
     }
 
     /// Returns true if the diagram shows an event. `key` is the key that the event concerns.
     #[must_use]
-    pub fn diagram_shows_event(&self, event: &Event, key: Option<&Key>) -> bool {
+    pub(crate) fn diagram_shows_event(&self, event: &Event, key: Option<&Key>) -> bool {
         let filter = &self.camera.filter;
         (filter.names_families() || self.focus.shows_traffic(traffic::of_event(&event.kind)))
             && filter.shows_event(event, key)
@@ -575,7 +575,7 @@ impl Model {
 
     /// Moves the diagram's camera, and returns whether the panels need a redraw. The canvas picks the change up on its
     /// next frame, so pointer moves do not need one.
-    pub fn move_camera(&mut self, change: Change, now_ms: f64) -> bool {
+    pub(crate) fn move_camera(&mut self, change: Change, now_ms: f64) -> bool {
         let is_focus = matches!(change, Change::Focus(_));
         self.camera.apply(change, self.now(now_ms), self.playback.speed);
         !is_focus

@@ -37,21 +37,21 @@ pub enum MessageId {
 
 /// A past or in-flight message.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Arrow {
+pub(crate) struct Arrow {
     /// The id.
-    pub id: MessageId,
+    pub(crate) id: MessageId,
     /// The sender.
-    pub from: Endpoint,
+    pub(crate) from: Endpoint,
     /// The receiver.
-    pub to: Endpoint,
+    pub(crate) to: Endpoint,
     /// The kind.
-    pub kind: MessageKind,
+    pub(crate) kind: MessageKind,
     /// The key that it concerns, if any.
-    pub key: Option<Key>,
+    pub(crate) key: Option<Key>,
     /// The send time.
-    pub sent_at: Time,
+    pub(crate) sent_at: Time,
     /// Its outcome, as far as known.
-    pub end: End,
+    pub(crate) end: End,
     /// The latest send time of this and all earlier messages. It is monotonic, which allows binary search by time.
     latest: Time,
 }
@@ -59,7 +59,7 @@ pub struct Arrow {
 /// Returns the kind under which a message is displayed. The Raft leader exchanges heartbeats many times a second, so
 /// appends without a key are shown as Raft control messages.
 #[must_use]
-pub const fn shown_kind(kind: MessageKind, key: Option<&Key>) -> MessageKind {
+pub(crate) const fn shown_kind(kind: MessageKind, key: Option<&Key>) -> MessageKind {
     match (kind, key) {
         (MessageKind::AppendEntries | MessageKind::Appended, None) => MessageKind::Seat,
         _ => kind,
@@ -76,7 +76,7 @@ pub(crate) fn endpoint_name(end: &Endpoint) -> &str {
 
 /// The outcome of a message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum End {
+pub(crate) enum End {
     /// Sent, and nothing more is known.
     Unknown,
     /// Arrives at this time.
@@ -88,7 +88,7 @@ pub enum End {
 impl End {
     /// Returns the time of arrival or loss, if known.
     #[must_use]
-    pub const fn at(self) -> Option<Time> {
+    pub(crate) const fn at(self) -> Option<Time> {
         match self {
             Self::Unknown => None,
             Self::Arrives(at) | Self::Lost(at, _) => Some(at),
@@ -98,7 +98,7 @@ impl End {
 
 /// The kind of a process's downtime.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum DowntimeKind {
+pub(crate) enum DowntimeKind {
     /// The process was down.
     Down,
     /// The process was paused.
@@ -107,32 +107,32 @@ pub enum DowntimeKind {
 
 /// An interval in which a process was down or paused.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Downtime {
+pub(crate) struct Downtime {
     /// The node.
-    pub node: NodeId,
+    pub(crate) node: NodeId,
     /// The kind of downtime.
-    pub kind: DowntimeKind,
+    pub(crate) kind: DowntimeKind,
     /// The start.
-    pub since: Time,
+    pub(crate) since: Time,
     /// The end, or `None` while it lasts.
-    pub until: Option<Time>,
+    pub(crate) until: Option<Time>,
 }
 
 /// An interval in which one direction of a link was faulty.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Outage {
+pub(crate) struct Outage {
     /// The sending node.
-    pub from: NodeId,
+    pub(crate) from: NodeId,
     /// The receiving node.
-    pub to: NodeId,
+    pub(crate) to: NodeId,
     /// True if all messages were dropped.
-    pub cut: bool,
+    pub(crate) cut: bool,
     /// The loss rate of a link that was not cut.
-    pub loss_per_million: u32,
+    pub(crate) loss_per_million: u32,
     /// The start.
-    pub since: Time,
+    pub(crate) since: Time,
     /// The end, or `None` while it lasts.
-    pub until: Option<Time>,
+    pub(crate) until: Option<Time>,
 }
 
 impl Outage {
@@ -149,7 +149,7 @@ fn covers(since: Time, until: Option<Time>, at: Time) -> bool {
 
 /// The recent history.
 #[derive(Clone, Debug, Default)]
-pub struct Trace {
+pub(crate) struct Trace {
     log: Log,
     arrows: VecDeque<Arrow>,
     /// The number of evicted arrows. An arrow's index in `arrows` is its number minus this.
@@ -166,7 +166,7 @@ pub struct Trace {
 
 impl Trace {
     /// Records a frame.
-    pub fn absorb(&mut self, frame: &Frame) {
+    pub(crate) fn absorb(&mut self, frame: &Frame) {
         for event in &frame.events {
             self.log.add(event);
             self.record_event(event);
@@ -189,7 +189,7 @@ impl Trace {
     }
 
     /// Drops everything from `at` onwards, which is about to be replayed.
-    pub fn forget_from(&mut self, at: Time) {
+    pub(crate) fn forget_from(&mut self, at: Time) {
         self.log.forget_from(at);
         while let Some(arrow) = self.arrows.pop_back_if(|arrow| arrow.latest >= at) {
             self.numbers.remove(&arrow.id);
@@ -204,7 +204,7 @@ impl Trace {
 
     /// Builds a trace from a single view state, which shows only in-flight messages and faulty links.
     #[must_use]
-    pub fn of_view(view: &ClusterView) -> Self {
+    pub(crate) fn of_view(view: &ClusterView) -> Self {
         let mut trace = Self::default();
         view.messages.iter().for_each(|message| trace.record_message(message));
         trace.record_links(view);
@@ -230,17 +230,17 @@ impl Trace {
 
     /// Returns the event log.
     #[must_use]
-    pub const fn log(&self) -> &Log {
+    pub(crate) const fn log(&self) -> &Log {
         &self.log
     }
 
     /// Returns the most recent messages in the order recorded, enough to draw the current time.
-    pub fn arrows(&self) -> impl DoubleEndedIterator<Item = &Arrow> {
+    pub(crate) fn arrows(&self) -> impl DoubleEndedIterator<Item = &Arrow> {
         self.arrows.range(self.arrows.len().saturating_sub(RECENT_MAX)..)
     }
 
     /// Returns the messages that were in flight during an interval, in the order recorded.
-    pub fn arrows_between(&self, from: Time, to: Time) -> impl DoubleEndedIterator<Item = &Arrow> {
+    pub(crate) fn arrows_between(&self, from: Time, to: Time) -> impl DoubleEndedIterator<Item = &Arrow> {
         let first = self.arrows.partition_point(|arrow| arrow.latest.0 + FLIGHT_MAX_NS < from.0);
         self.arrows.range(first..).filter(move |arrow| {
             arrow.sent_at <= to
@@ -251,20 +251,20 @@ impl Trace {
 
     /// Returns the send time of the oldest retained message, if older ones were evicted.
     #[must_use]
-    pub fn messages_since(&self) -> Option<Time> {
+    pub(crate) fn messages_since(&self) -> Option<Time> {
         self.arrows.front().filter(|_| self.evicted > 0).map(|arrow| arrow.sent_at)
     }
 
     /// Returns the message with this id, unless it was evicted.
     #[must_use]
-    pub fn arrow(&self, id: MessageId) -> Option<&Arrow> {
+    pub(crate) fn arrow(&self, id: MessageId) -> Option<&Arrow> {
         let number = *self.numbers.get(&id)?;
         self.arrows.get(number.checked_sub(self.evicted)?)
     }
 
     /// Returns the message that an event sent, received or lost.
     #[must_use]
-    pub fn arrow_of(&self, event: &Event) -> Option<&Arrow> {
+    pub(crate) fn arrow_of(&self, event: &Event) -> Option<&Arrow> {
         let sending = match event.kind {
             EventKind::Sent { .. } => event.id,
             EventKind::Delivered { .. } | EventKind::Lost { .. } => event.cause?,
@@ -275,7 +275,7 @@ impl Trace {
 
     /// Returns the number of messages between nodes that an operation caused, as far as the log reaches.
     #[must_use]
-    pub fn messages_of(&self, operation: &OperationView) -> u32 {
+    pub(crate) fn messages_of(&self, operation: &OperationView) -> u32 {
         let root = operation.event.and_then(|event| self.log.number(event));
         let events = root.map(|root| self.log.future(root)).unwrap_or_default();
         let is_sending =
@@ -284,31 +284,31 @@ impl Trace {
     }
 
     /// Returns the intervals in which processes were down or paused, oldest first.
-    pub fn spells(&self) -> impl Iterator<Item = &Downtime> {
+    pub(crate) fn spells(&self) -> impl Iterator<Item = &Downtime> {
         self.spells.iter()
     }
 
     /// Returns the link outages in the order recorded.
-    pub fn outages(&self) -> impl Iterator<Item = &Outage> {
+    pub(crate) fn outages(&self) -> impl Iterator<Item = &Outage> {
         self.outages.iter()
     }
 
     /// Returns the downtime of a node at a time, if any.
     #[must_use]
-    pub fn downtime_at(&self, node: &NodeId, at: Time) -> Option<&Downtime> {
+    pub(crate) fn downtime_at(&self, node: &NodeId, at: Time) -> Option<&Downtime> {
         self.spells.iter().rev().find(|spell| spell.node == *node && covers(spell.since, spell.until, at))
     }
 
     /// Returns the offset to which a node's wall clock had been set at a time, in milliseconds. Positive is ahead.
     #[must_use]
-    pub fn clock_ahead_ms(&self, node: &NodeId, at: Time) -> i64 {
+    pub(crate) fn clock_ahead_ms(&self, node: &NodeId, at: Time) -> i64 {
         let mut settings = self.clocks.iter().rev();
         settings.find(|(set, since, _)| set == node && *since <= at).map_or(0, |(_, _, ahead_ms)| *ahead_ms)
     }
 
     /// Returns the outage of a link at a time, if any.
     #[must_use]
-    pub fn outage_at(&self, from: &NodeId, to: &NodeId, at: Time) -> Option<&Outage> {
+    pub(crate) fn outage_at(&self, from: &NodeId, to: &NodeId, at: Time) -> Option<&Outage> {
         let mut outages = self.outages.iter().rev();
         outages.find(|link| link.from == *from && link.to == *to && covers(link.since, link.until, at))
     }

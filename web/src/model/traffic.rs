@@ -8,7 +8,7 @@ use super::filter::Family;
 
 /// Returns the kind of traffic of a message.
 #[must_use]
-pub fn of_message(kind: MessageKind) -> Traffic {
+pub(crate) fn of_message(kind: MessageKind) -> Traffic {
     match kind {
         MessageKind::Join | MessageKind::Layout => Traffic::Layout,
         _ => of_family(Family::of(kind)),
@@ -17,7 +17,7 @@ pub fn of_message(kind: MessageKind) -> Traffic {
 
 /// Returns the kind of traffic of an event; `None` if it concerns a whole node, such as a crash.
 #[must_use]
-pub fn of_event(kind: &EventKind) -> Option<Traffic> {
+pub(crate) fn of_event(kind: &EventKind) -> Option<Traffic> {
     match kind {
         EventKind::LayoutChanged { .. } => Some(Traffic::Layout),
         EventKind::Synced { .. } => Some(Traffic::Repair),

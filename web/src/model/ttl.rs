@@ -12,7 +12,7 @@ use crate::text::format;
 
 /// The state of a value's TTL at one time.
 #[derive(Clone, Copy, Debug, PartialEq)]
-pub enum TtlState {
+pub(crate) enum TtlState {
     /// Not expired yet.
     Runs {
         /// The time left.
@@ -38,13 +38,13 @@ impl TtlState {
 
     /// Returns the TTL of a version at a wall-clock time, or `None` if it never expires.
     #[must_use]
-    pub fn of(version: &VersionView, wall_ms: u64) -> Option<Self> {
+    pub(crate) fn of(version: &VersionView, wall_ms: u64) -> Option<Self> {
         version.deadline_ms.map(|deadline_ms| Self::new(version.wall_ms, deadline_ms, wall_ms))
     }
 
     /// Returns the TTL of the newest value of a key on any replica.
     #[must_use]
-    pub fn of_key(key: &KeyView, wall_ms: u64) -> Option<Self> {
+    pub(crate) fn of_key(key: &KeyView, wall_ms: u64) -> Option<Self> {
         let age = |version: &&VersionView| (version.wall_ms, version.counter, version.actor);
         let held = key.replicas.iter().map(|replica| &replica.versions);
         let held = held.max_by_key(|versions| versions.iter().map(|version| age(&version)).max())?;
@@ -58,7 +58,7 @@ impl TtlState {
 
     /// Returns the TTL of the last write to a key that is not being watched.
     #[must_use]
-    pub fn of_last_write(model: &Model, key: &Key) -> Option<Self> {
+    pub(crate) fn of_last_write(model: &Model, key: &Key) -> Option<Self> {
         let mut newest = model.operations.values().rev();
         let write = newest.find(|other| other.is_of(key) && other.outcome == Some(OutcomeView::Written))?;
         let deadline = write.deadline?;
@@ -67,13 +67,13 @@ impl TtlState {
 
     /// Returns whether the value has expired.
     #[must_use]
-    pub const fn has_expired(self) -> bool {
+    pub(crate) const fn has_expired(self) -> bool {
         matches!(self, Self::Ended(_))
     }
 
     /// Formats the TTL: `8 s left`, `expired 4 s ago`.
     #[must_use]
-    pub fn said(self) -> String {
+    pub(crate) fn said(self) -> String {
         match self {
             // Round up to whole seconds.
             Self::Runs { left, .. } => format!("{} left", format::roughly(left + Duration::from_millis(999))),
@@ -87,7 +87,7 @@ impl TtlState {
 ///
 /// # Errors
 /// As for [`parse_seconds`].
-pub fn parse_field(typed: &str) -> Result<Option<u64>, String> {
+pub(crate) fn parse_field(typed: &str) -> Result<Option<u64>, String> {
     let typed = typed.trim();
     if typed.is_empty() { Ok(None) } else { parse_seconds(typed).map(Some) }
 }
@@ -96,7 +96,7 @@ pub fn parse_field(typed: &str) -> Result<Option<u64>, String> {
 ///
 /// # Errors
 /// Returns a message if the input is not a number or is out of range.
-pub fn parse_seconds(typed: &str) -> Result<u64, String> {
+pub(crate) fn parse_seconds(typed: &str) -> Result<u64, String> {
     let ttl_s = typed.parse().ok().filter(|ttl_s| (1..=TTL_S_MAX).contains(ttl_s));
     ttl_s.ok_or_else(|| format!("the TTL must be 1 to {TTL_S_MAX} whole seconds, for example 10, not “{typed}”"))
 }

@@ -19,7 +19,7 @@ const THEME_KEY: &str = "quorate.theme";
 
 /// Returns a listener that blurs a button after a mouse click, so that Space and the arrow keys still control playback.
 /// Tabs and the operations in History keep the focus, because the arrow keys move between them.
-pub fn on_mouse_press() -> EventListener {
+pub(crate) fn on_mouse_press() -> EventListener {
     EventListener::new(&document(), "click", |event| {
         let is_mouse = event.dyn_ref::<PointerEvent>().is_some_and(|event| event.pointer_type() == "mouse");
         let pressed = event.target_dyn_into::<Element>();
@@ -32,7 +32,7 @@ pub fn on_mouse_press() -> EventListener {
 }
 
 /// Like [`on_mouse_press`], for a `select` that was changed with the mouse.
-pub fn on_mouse_choice() -> EventListener {
+pub(crate) fn on_mouse_choice() -> EventListener {
     EventListener::new(&document(), "change", |event| {
         let list = event.target_dyn_into::<HtmlSelectElement>();
         // A keyboard user has a visible focus ring and keeps the focus.
@@ -44,13 +44,13 @@ pub fn on_mouse_choice() -> EventListener {
 
 /// Returns the value of the `input` or `select` that fired an event.
 #[must_use]
-pub fn value_of(event: &Event) -> String {
+pub(crate) fn value_of(event: &Event) -> String {
     let typed = event.target_dyn_into::<HtmlInputElement>().map(|input| input.value());
     typed.or_else(|| event.target_dyn_into::<HtmlSelectElement>().map(|list| list.value())).unwrap_or_default()
 }
 
 /// Switches to the other theme and stores the choice.
-pub fn toggle_theme() {
+pub(crate) fn toggle_theme() {
     let root = document().document_element();
     let shown = root.as_ref().and_then(|root| root.get_attribute("data-theme"));
     let dark = shown.map_or_else(|| media_matches("(prefers-color-scheme: dark)"), |theme| theme == "dark");
@@ -69,13 +69,13 @@ thread_local! {
 
 /// Reads a value from local storage.
 #[must_use]
-pub fn kept(name: &str) -> Option<String> {
+pub(crate) fn kept(name: &str) -> Option<String> {
     let unsaved = UNSAVED.with_borrow(|unsaved| unsaved.get(name).cloned());
     unsaved.or_else(|| window().local_storage().ok()??.get_item(name).ok()?)
 }
 
 /// Writes a value to local storage. If that is unavailable, the value lasts until the page is unloaded.
-pub fn keep(name: &str, value: &str) {
+pub(crate) fn keep(name: &str, value: &str) {
     let is_saved = window().local_storage().ok().flatten().is_some_and(|storage| storage.set_item(name, value).is_ok());
     UNSAVED.with_borrow_mut(
         |unsaved| if is_saved { unsaved.remove(name) } else { unsaved.insert(name.into(), value.into()) },
@@ -83,7 +83,7 @@ pub fn keep(name: &str, value: &str) {
 }
 
 /// Focuses an element as soon as it is visible. That can take several renders: a view first measures its canvas.
-pub fn focus_on(selector: &'static str) {
+pub(crate) fn focus_on(selector: &'static str) {
     const ATTEMPTS: u32 = 60;
     const RETRY_MS: u32 = 16;
     thread_local! {
@@ -107,7 +107,7 @@ pub(crate) fn try_focus(selector: &str) -> bool {
 }
 
 /// Blurs the active input field, so that letters act as shortcuts again.
-pub fn blur_field() {
+pub(crate) fn blur_field() {
     let active =
         document().active_element().filter(|element| matches!(element.tag_name().as_str(), "INPUT" | "SELECT"));
     if let Some(field) = active.and_then(|element| element.dyn_into::<HtmlElement>().ok()) {
@@ -117,42 +117,42 @@ pub fn blur_field() {
 
 /// Returns true if an element matches the selector.
 #[must_use]
-pub fn is_present(selector: &str) -> bool {
+pub(crate) fn is_present(selector: &str) -> bool {
     document().query_selector(selector).is_ok_and(|found| found.is_some())
 }
 
 /// Navigates to a URL fragment, as a link does.
-pub fn follow_fragment(fragment: &str) {
+pub(crate) fn follow_fragment(fragment: &str) {
     drop(window().location().set_hash(fragment));
 }
 
 /// Evaluates a media query.
 #[must_use]
-pub fn media_matches(query: &str) -> bool {
+pub(crate) fn media_matches(query: &str) -> bool {
     window().match_media(query).ok().flatten().is_some_and(|media| media.matches())
 }
 
 /// Returns the browser's monotonic time in milliseconds.
 #[must_use]
-pub fn now_ms() -> f64 {
+pub(crate) fn now_ms() -> f64 {
     window().performance().map_or(0.0, |performance| performance.now())
 }
 
 /// Returns the URL fragment, unless it is empty.
 #[must_use]
-pub fn address() -> Option<String> {
+pub(crate) fn address() -> Option<String> {
     window().location().hash().ok().filter(|text| text.len() > 1)
 }
 
 /// Returns the URL without its query and fragment.
 #[must_use]
-pub fn page_address() -> String {
+pub(crate) fn page_address() -> String {
     let location = window().location();
     location.origin().unwrap_or_default() + &location.pathname().unwrap_or_default()
 }
 
 /// Sets the URL fragment without reloading, and returns the full URL.
-pub fn show_address(text: &str) -> String {
+pub(crate) fn show_address(text: &str) -> String {
     if let Ok(history) = window().history() {
         // A same-page URL is always accepted, unless the browser rate-limits the changes.
         drop(history.replace_state_with_url(&JsValue::NULL, "", Some(&format!("#{text}"))));
@@ -161,7 +161,7 @@ pub fn show_address(text: &str) -> String {
 }
 
 /// Copies text to the clipboard, if the browser allows it.
-pub fn copy(text: &str) {
+pub(crate) fn copy(text: &str) {
     // Outside a secure context there is no clipboard, although the binding is not optional.
     if js_sys::Reflect::get(&window().navigator(), &"clipboard".into()).is_ok_and(|clipboard| clipboard.is_object()) {
         let written = JsFuture::from(window().navigator().clipboard().write_text(text));
@@ -170,14 +170,14 @@ pub fn copy(text: &str) {
 }
 
 /// Downloads text as a file.
-pub fn save(name: &str, text: &str) {
+pub(crate) fn save(name: &str, text: &str) {
     if let Ok(blob) = Blob::new_with_str_sequence(&Array::of1(&text.into())) {
         save_blob(name, &blob);
     }
 }
 
 /// Downloads a blob as a file.
-pub fn save_blob(name: &str, blob: &Blob) {
+pub(crate) fn save_blob(name: &str, blob: &Blob) {
     let Ok(url) = Url::create_object_url_with_blob(blob) else { return };
     let link = document().create_element("a").ok().and_then(|link| link.dyn_into::<HtmlAnchorElement>().ok());
     if let Some(link) = link {
@@ -189,14 +189,14 @@ pub fn save_blob(name: &str, blob: &Blob) {
 }
 
 /// Reads a file as text and passes it to `read`, or `None` on failure.
-pub fn read(file: &File, read: impl FnOnce(Option<String>) + Clone + 'static) {
+pub(crate) fn read(file: &File, read: impl FnOnce(Option<String>) + Clone + 'static) {
     let text = JsFuture::from(file.text());
     spawn_local(async move { read(text.await.ok().and_then(|text| text.as_string())) });
 }
 
 /// Returns whether the UI is embedded in another page, and shows only the stage and the playback controls.
 #[must_use]
-pub fn is_embedded() -> bool {
+pub(crate) fn is_embedded() -> bool {
     window()
         .location()
         .search()
@@ -204,7 +204,7 @@ pub fn is_embedded() -> bool {
 }
 
 /// Posts a line to the embedding page, if there is one.
-pub fn post_to_parent(line: &str) {
+pub(crate) fn post_to_parent(line: &str) {
     if let Ok(Some(parent)) = window().parent() {
         drop(parent.post_message(&line.into(), "*"));
     }
@@ -217,15 +217,8 @@ pub fn zone_ms() -> i64 {
     js_sys::Date::new_0().get_timezone_offset() as i64 * -60_000
 }
 
-/// Returns the local wall-clock time, in nanoseconds since the Unix epoch.
-#[must_use]
-#[expect(clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "the timestamp is a positive integer")]
-pub fn wall_ns() -> u64 {
-    (js_sys::Date::now() as u64).saturating_add_signed(zone_ms()).saturating_mul(1_000_000)
-}
-
 /// Calls `then` after `wait_ms`, rounded up, unless the result is dropped first.
 #[expect(clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "the cast saturates")]
-pub fn after(wait_ms: f64, then: impl FnOnce() + 'static) -> Timeout {
+pub(crate) fn after(wait_ms: f64, then: impl FnOnce() + 'static) -> Timeout {
     Timeout::new(wait_ms.ceil() as u32, then)
 }

@@ -1,4 +1,4 @@
 //! Wrappers around browser APIs: focus, storage, URLs, clocks and Web Workers. Nothing here knows about clusters.
 
 pub mod browser;
-pub mod worker;
+pub(crate) mod worker;

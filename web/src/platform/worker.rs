@@ -11,14 +11,14 @@ use wasm_bindgen::prelude::*;
 use web_sys::{MessageEvent, Worker, WorkerOptions, WorkerType};
 
 /// The script of the simulator Worker, which the build puts beside the page.
-pub const CLUSTER: &str = "./worker_loader.js";
+pub(crate) const CLUSTER: &str = "./worker_loader.js";
 /// The script of the exercises' Worker, whose core has the planted bugs.
-pub const HOMEWORK: &str = "./homework_loader.js";
+pub(crate) const HOMEWORK: &str = "./homework_loader.js";
 /// The script of the file Worker.
-pub const FILES: &str = "./files_loader.js";
+pub(crate) const FILES: &str = "./files_loader.js";
 
 /// A channel to a Worker. Dropping it terminates the Worker.
-pub struct Link {
+pub(crate) struct Link {
     channel: Rc<Channel>,
     // Dropping these would remove the handlers.
     _on_message: Closure<dyn FnMut(MessageEvent)>,
@@ -36,7 +36,7 @@ impl Link {
     ///
     /// # Errors
     /// Returns the browser's error if the Worker cannot be started.
-    pub fn open<T: DeserializeOwned>(
+    pub(crate) fn open<T: DeserializeOwned>(
         script: &str,
         receive: impl Fn(Option<T>) + Clone + 'static,
     ) -> Result<Self, String> {
@@ -58,12 +58,12 @@ impl Link {
     }
 
     /// Sends a value to the Worker.
-    pub fn say(&self, value: &impl Serialize) {
+    pub(crate) fn say(&self, value: &impl Serialize) {
         self.pass_on(&postcard::to_allocvec(value).expect("messages are serialisable"));
     }
 
     /// Sends a message that is already serialised.
-    pub fn pass_on(&self, message: &[u8]) {
+    pub(crate) fn pass_on(&self, message: &[u8]) {
         let bytes = Uint8Array::from(message);
         match &mut *self.channel.waiting.borrow_mut() {
             Some(waiting) => waiting.push(bytes),

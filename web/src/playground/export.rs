@@ -11,23 +11,23 @@ use crate::views::common::drawing::Size;
 use crate::views::{ring, spacetime};
 
 /// The width of the image, in pixels.
-pub const WIDTH: f64 = 1_120.0;
+pub(crate) const WIDTH: f64 = 1_120.0;
 /// The height of the image, in pixels.
-pub const HEIGHT: f64 = 860.0;
+pub(crate) const HEIGHT: f64 = 860.0;
 /// The height of the stage within the image.
 const STAGE_HEIGHT: f64 = 520.0;
 /// The height of the caption below the lanes.
 const FOOT: f64 = 28.0;
 
 /// Saves the current view as an image.
-pub fn save(model: &Model, format: Format) {
+pub(crate) fn save(model: &Model, format: Format) {
     let now = model.playback.now;
     image::save(&draw(model, now), (WIDTH, HEIGHT), format!("quorate-{}-{}", model.setting.seed, now.as_ms()), format);
 }
 
 /// Draws the model at time `now`.
 #[must_use]
-pub fn draw(model: &Model, now: Time) -> DrawList {
+pub(crate) fn draw(model: &Model, now: Time) -> DrawList {
     let mut list = DrawList::default();
     list.push(Shape::Rect(Point::new(0.0, 0.0), Point::new(WIDTH, HEIGHT)), Style::fill(Token::Stage));
     let drawing = catalog::drawing(model.stage).unwrap_or(&ring::DRAWING);

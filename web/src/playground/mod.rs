@@ -1,19 +1,19 @@
 //! The playground: a simulated cluster to inspect, query and break, with demos and lessons. `app` is its root
 //! component. Anything that the dashboard also needs belongs in `components` or `views`.
 
-pub mod app;
-pub mod command;
+pub(crate) mod app;
+pub(crate) mod command;
 pub mod demo;
 mod exercise;
-pub mod export;
+pub(crate) mod export;
 pub mod files;
 mod frame;
 mod grade;
-pub mod lesson;
+pub(crate) mod lesson;
 pub mod msg;
-pub mod palette;
+pub(crate) mod palette;
 pub mod panels;
 mod progress;
-pub mod recovery;
-pub mod share;
+pub(crate) mod recovery;
+pub(crate) mod share;
 pub mod site;

@@ -13,7 +13,7 @@ use crate::playground::palette::Taken;
 use crate::views::common::msg::ViewMsg;
 
 /// A message to the app: a user action or a Worker's response.
-pub enum Msg {
+pub(crate) enum Msg {
     /// An update from the simulated cluster; `None` once its Worker has failed.
     Heard(Option<Response>),
     /// A response from the file Worker; `None` once it has failed.
@@ -55,7 +55,7 @@ pub enum Msg {
 }
 
 /// The callback by which panels send messages to the app.
-pub type Dispatch = Callback<Msg>;
+pub(crate) type Dispatch = Callback<Msg>;
 
 /// Renders a menu item that sends a shortcut, and shows its keys.
 pub(crate) fn shortcut_item(label: &str, shortcut: Shortcut, dispatch: &Dispatch) -> Html {
@@ -64,7 +64,7 @@ pub(crate) fn shortcut_item(label: &str, shortcut: Shortcut, dispatch: &Dispatch
 
 /// An action in a lesson.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum LessonMsg {
+pub(crate) enum LessonMsg {
     /// Starts the built-in lesson with this id.
     Begin(&'static str),
     /// Shows the next tip.
@@ -85,7 +85,7 @@ pub enum LessonMsg {
 
 /// A dialog.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Dialog {
+pub(crate) enum Dialog {
     /// The setting of a new run.
     NewRun,
     /// Sharing the run as a link or a file.
@@ -101,7 +101,7 @@ pub enum Dialog {
 impl Dialog {
     /// Returns the title.
     #[must_use]
-    pub const fn label(self) -> &'static str {
+    pub(crate) const fn label(self) -> &'static str {
         match self {
             Self::NewRun => "New run",
             Self::Share => "Share",

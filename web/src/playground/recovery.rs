@@ -10,7 +10,7 @@ use crate::text::{describe, format};
 
 /// Describes where the simulator crashed and how to find the cause.
 #[must_use]
-pub fn sentence(model: &Model) -> String {
+pub(crate) fn sentence(model: &Model) -> String {
     let now = model.playback.now;
     let last = model.trace.log().between(Time::ZERO, now).next_back();
     let after = last.map(|(_, event)| format!(", after this event: {}", describe::event(event))).unwrap_or_default();
@@ -23,7 +23,7 @@ pub fn sentence(model: &Model) -> String {
 
 /// Rebuilds the run from the actions up to the last frame and those requested since.
 #[must_use]
-pub fn run(model: &Model, pending: &[Action]) -> Run {
+pub(crate) fn run(model: &Model, pending: &[Action]) -> Run {
     let now = model.playback.now;
     let done = model.record.steps.iter().filter(|step| step.at <= now).cloned();
     let requests = pending.iter().map(|action| Step { at: now, action: action.clone() });

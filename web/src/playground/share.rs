@@ -30,46 +30,46 @@ const BEFORE_OPTIMISTIC_DEFAULT: Format = Format { tag: '4', usual: Setting::pla
 const NEWEST: Format = Format { tag: '5', usual: || Setting::playground().with_optimistic_writes(), lacks_bytes: 0 };
 
 /// Maximum length of a fragment, in bytes. A longer run cannot be shared as a link.
-pub const TEXT_MAX: usize = 64 * 1_024;
+pub(crate) const TEXT_MAX: usize = 64 * 1_024;
 
 /// The view and selection of a shared run.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Look {
+pub(crate) struct Look {
     /// The view on the stage.
-    pub view: StageView,
+    pub(crate) view: StageView,
     /// The subject of the inspector.
-    pub selection: Selection,
+    pub(crate) selection: Selection,
 }
 
 /// A shared run, with the time and the view to show.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Shared {
+pub(crate) struct Shared {
     /// The setting and the actions.
-    pub schedule: Schedule,
+    pub(crate) schedule: Schedule,
     /// The time shown.
-    pub moment: Time,
+    pub(crate) moment: Time,
     /// The hash of the run at that time, if known, so that the recipient can verify the replay.
-    pub hash: Option<u64>,
+    pub(crate) hash: Option<u64>,
     /// The view and selection.
-    pub look: Look,
+    pub(crate) look: Look,
     /// The bookmarked times.
-    pub bookmarks: Vec<Time>,
+    pub(crate) bookmarks: Vec<Time>,
 }
 
 /// A run that `quorate sim` generated from a seed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Seed {
+pub(crate) struct Seed {
     /// The seed.
-    pub seed: u64,
+    pub(crate) seed: u64,
     /// The mode of the swarm.
-    pub mode: Mode,
+    pub(crate) mode: Mode,
     /// The time shown.
-    pub moment: Time,
+    pub(crate) moment: Time,
 }
 
 /// Parses a `quorate sim` link such as `seed=42&mode=safety&at=12500`. Returns `None` for any other text.
 #[must_use]
-pub fn seed(text: &str) -> Option<Seed> {
+pub(crate) fn seed(text: &str) -> Option<Seed> {
     let text = text.strip_prefix('#').unwrap_or(text);
     let field = |name: &str| text.split('&').find_map(|part| part.strip_prefix(name)?.strip_prefix('='));
     let mode = match field("mode").unwrap_or("safety") {
@@ -86,7 +86,7 @@ pub fn seed(text: &str) -> Option<Seed> {
 
 /// The reason why a link or file cannot be opened.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum ShareError {
+pub(crate) enum ShareError {
     /// It was created by another version of the UI.
     #[error("This link is from another version of the playground and cannot be opened here.")]
     Form,
@@ -119,7 +119,7 @@ struct Parts {
 
 /// Encodes a run as a URL fragment, without the `#`.
 #[must_use]
-pub fn encode(shared: &Shared) -> String {
+pub(crate) fn encode(shared: &Shared) -> String {
     let format = if shared.schedule.setting.optimistic_writes { NEWEST } else { BEFORE_OPTIMISTIC_WRITES };
     let [usual, mut setting] = [&(format.usual)(), &shared.schedule.setting].map(|setting| {
         let mut encoded = bytes(setting);
@@ -143,7 +143,7 @@ pub fn encode(shared: &Shared) -> String {
 }
 
 /// Decodes a URL fragment, with or without the `#`.
-pub fn decode(text: &str) -> Result<Shared, ShareError> {
+pub(crate) fn decode(text: &str) -> Result<Shared, ShareError> {
     let text = text.strip_prefix('#').unwrap_or(text);
     if text.len() > TEXT_MAX {
         return Err(ShareError::TooLong);
@@ -173,7 +173,7 @@ pub fn decode(text: &str) -> Result<Shared, ShareError> {
 
 /// Serialises a run as a file that `quorate sim` can also run.
 #[must_use]
-pub fn to_file(schedule: &Schedule, moment: Time, about: &str) -> String {
+pub(crate) fn to_file(schedule: &Schedule, moment: Time, about: &str) -> String {
     let recorded = Recorded { about: about.into(), moment: Some(moment), schedule: schedule.clone() };
     serde_json::to_string_pretty(&recorded).expect("a schedule is serialisable")
 }
@@ -182,7 +182,7 @@ pub fn to_file(schedule: &Schedule, moment: Time, about: &str) -> String {
 ///
 /// # Errors
 /// [`ShareError::NoRun`] or [`ShareError::OutOfRange`].
-pub fn from_file(text: &str) -> Result<(Schedule, Time), ShareError> {
+pub(crate) fn from_file(text: &str) -> Result<(Schedule, Time), ShareError> {
     let recorded: Recorded = serde_json::from_str(text).map_err(|_| ShareError::NoRun)?;
     let moment = recorded.moment.unwrap_or(Time::ZERO);
     let is_playable = recorded.schedule.is_playable() && moment <= Time::ZERO + Schedule::DURATION_MAX;

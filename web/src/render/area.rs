@@ -4,7 +4,7 @@ use super::draw_list::{Point, Shape};
 
 /// An axis-aligned rectangle.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
-pub struct Area {
+pub(crate) struct Area {
     pub(crate) left: f64,
     pub(crate) top: f64,
     pub(crate) width: f64,

@@ -3,42 +3,42 @@
 
 /// A point on a canvas, in CSS pixels from the top left corner.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
-pub struct Point {
+pub(crate) struct Point {
     /// To the right.
-    pub x: f64,
+    pub(crate) x: f64,
     /// Downwards.
-    pub y: f64,
+    pub(crate) y: f64,
 }
 
 impl Point {
     /// Creates a point.
     #[must_use]
-    pub const fn new(x: f64, y: f64) -> Self {
+    pub(crate) const fn new(x: f64, y: f64) -> Self {
         Self { x, y }
     }
 
     /// Interpolates towards `other`, with `share` from 0 to 1.
     #[must_use]
-    pub fn towards(self, other: Self, share: f64) -> Self {
+    pub(crate) fn towards(self, other: Self, share: f64) -> Self {
         Self::new(self.x + (other.x - self.x) * share, self.y + (other.y - self.y) * share)
     }
 
     /// Returns the distance to `other`.
     #[must_use]
-    pub fn distance(self, other: Self) -> f64 {
+    pub(crate) fn distance(self, other: Self) -> f64 {
         (other.x - self.x).hypot(other.y - self.y)
     }
 
     /// Returns the point `by` pixels away in the direction of `other`.
     #[must_use]
-    pub fn step_towards(self, other: Self, by: f64) -> Self {
+    pub(crate) fn step_towards(self, other: Self, by: f64) -> Self {
         let distance = self.distance(other);
         if distance == 0.0 { self } else { self.towards(other, by / distance) }
     }
 
     /// Returns the point `radius` away at `angle` radians, clockwise from the top.
     #[must_use]
-    pub fn around(self, radius: f64, angle: f64) -> Self {
+    pub(crate) fn around(self, radius: f64, angle: f64) -> Self {
         Self::new(self.x + radius * angle.sin(), self.y - radius * angle.cos())
     }
 
@@ -49,7 +49,7 @@ impl Point {
 
     /// Returns the distance to a line segment.
     #[must_use]
-    pub fn distance_to_line(self, from: Self, to: Self) -> f64 {
+    pub(crate) fn distance_to_line(self, from: Self, to: Self) -> f64 {
         let length_squared = (to.x - from.x).powi(2) + (to.y - from.y).powi(2);
         if length_squared == 0.0 {
             return self.distance(from);
@@ -74,7 +74,7 @@ macro_rules! tokens {
 
         impl Token {
             /// Every token but the colours of nodes.
-            pub const ALL: [Self; 27] = [$(Self::$name),*];
+            pub(crate) const ALL: [Self; 27] = [$(Self::$name),*];
 
             /// Returns the CSS custom property that holds the colour.
             #[must_use]
@@ -152,10 +152,10 @@ tokens! {
 
 impl Token {
     /// The number of colours for nodes.
-    pub const MEMBER_COLOURS: u8 = 8;
+    pub(crate) const MEMBER_COLOURS: u8 = 8;
 
     /// Returns every token.
-    pub fn all() -> impl Iterator<Item = Self> {
+    pub(crate) fn all() -> impl Iterator<Item = Self> {
         let members = (0..Self::MEMBER_COLOURS).flat_map(|index| [Self::Member(index), Self::OnMember(index)]);
         Self::ALL.into_iter().chain(members)
     }
@@ -163,14 +163,14 @@ impl Token {
     /// Returns whether text in this colour is drawn on a mark. Other text needs a halo in the background colour to stay
     /// readable over lines.
     #[must_use]
-    pub const fn is_on_mark(self) -> bool {
+    pub(crate) const fn is_on_mark(self) -> bool {
         matches!(self, Self::Stage | Self::OnNode | Self::OnDisc | Self::OnSegment | Self::OnMember(_))
     }
 }
 
 /// The shape that identifies the kind of a message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub enum Glyph {
+pub(crate) enum Glyph {
     /// A client's operation.
     Triangle,
     /// A replica write.
@@ -187,7 +187,7 @@ pub enum Glyph {
 
 /// The alignment of text relative to its anchor.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Align {
+pub(crate) enum Align {
     /// Starts at the anchor.
     Start,
     /// Centred on the anchor.
@@ -209,7 +209,7 @@ impl Align {
 
 /// A shape on the canvas. Angles are radians, clockwise from the top.
 #[derive(Clone, Debug, PartialEq)]
-pub enum Shape {
+pub(crate) enum Shape {
     /// A straight line.
     Line(Point, Point),
     /// A circular arc.
@@ -273,90 +273,106 @@ impl Shape {
 
 /// The style of a shape.
 #[derive(Clone, Copy, Debug, PartialEq)]
-pub struct Style {
+pub(crate) struct Style {
     /// The fill colour.
-    pub fill: Option<Token>,
+    pub(crate) fill: Option<Token>,
     /// The outline colour.
-    pub stroke: Option<Token>,
+    pub(crate) stroke: Option<Token>,
     /// Width of the outline, in pixels.
-    pub width: f64,
+    pub(crate) width: f64,
     /// Lengths of dashes and gaps, in pixels; empty for a solid line.
-    pub dash: &'static [f64],
+    pub(crate) dash: &'static [f64],
     /// The opacity, from 0 (invisible) to 1.
-    pub opacity: f64,
+    pub(crate) opacity: f64,
 }
 
 impl Style {
     /// Creates a fill without an outline.
     #[must_use]
-    pub const fn fill(token: Token) -> Self {
+    pub(crate) const fn fill(token: Token) -> Self {
         Self { fill: Some(token), stroke: None, width: 0.0, dash: &[], opacity: 1.0 }
     }
 
     /// Creates a stroke without a fill.
     #[must_use]
-    pub const fn stroke(token: Token, width: f64) -> Self {
+    pub(crate) const fn stroke(token: Token, width: f64) -> Self {
         Self { fill: None, stroke: Some(token), width, dash: &[], opacity: 1.0 }
     }
 
     /// Sets the fill.
     #[must_use]
-    pub const fn filled(self, token: Token) -> Self {
+    pub(crate) const fn filled(self, token: Token) -> Self {
         Self { fill: Some(token), ..self }
     }
 
     /// Sets the dash pattern.
     #[must_use]
-    pub const fn dashed(self, dash: &'static [f64]) -> Self {
+    pub(crate) const fn dashed(self, dash: &'static [f64]) -> Self {
         Self { dash, ..self }
     }
 
     /// Sets the opacity.
     #[must_use]
-    pub const fn opacity(self, opacity: f64) -> Self {
+    pub(crate) const fn opacity(self, opacity: f64) -> Self {
         Self { opacity, ..self }
     }
 }
 
 /// A shape with its style.
 #[derive(Clone, Debug, PartialEq)]
-pub struct Mark {
+pub(crate) struct Mark {
     /// The shape.
-    pub shape: Shape,
+    pub(crate) shape: Shape,
     /// The style.
-    pub style: Style,
+    pub(crate) style: Style,
 }
 
 /// Marks in painting order: later ones are on top.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct DrawList {
     /// The marks.
-    pub marks: Vec<Mark>,
+    pub(crate) marks: Vec<Mark>,
 }
 
 impl DrawList {
     /// Appends a shape.
-    pub fn push(&mut self, shape: Shape, style: Style) {
+    pub(crate) fn push(&mut self, shape: Shape, style: Style) {
         self.marks.push(Mark { shape, style });
     }
 
     /// Appends a line.
-    pub fn line(&mut self, from: Point, to: Point, style: Style) {
+    pub(crate) fn line(&mut self, from: Point, to: Point, style: Style) {
         self.push(Shape::Line(from, to), style);
     }
 
     /// Appends a label.
-    pub fn text(&mut self, at: Point, text: impl Into<String>, size: f64, weight: u16, align: Align, token: Token) {
+    pub(crate) fn text(
+        &mut self,
+        at: Point,
+        text: impl Into<String>,
+        size: f64,
+        weight: u16,
+        align: Align,
+        token: Token,
+    ) {
         self.push(Shape::Text { at, text: text.into(), size, weight, align }, Style::fill(token));
     }
 
     /// Appends a label that is vertically centred on `at`.
-    pub fn label(&mut self, at: Point, text: impl Into<String>, size: f64, weight: u16, align: Align, token: Token) {
+    pub(crate) fn label(
+        &mut self,
+        at: Point,
+        text: impl Into<String>,
+        size: f64,
+        weight: u16,
+        align: Align,
+        token: Token,
+    ) {
         self.text(Point::new(at.x, at.y + size * 0.35), text, size, weight, align, token);
     }
 
     /// Appends a line with an arrowhead at `to`.
-    pub fn arrow(&mut self, from: Point, to: Point, style: Style) {
+    pub(crate) fn arrow(&mut self, from: Point, to: Point, style: Style) {
         self.line(from, to, style);
         for turn in [-0.45, 0.45] {
             self.line(to.around(6.0 + 2.0 * style.width, to.angle_to(from) + turn), to, style.dashed(&[]));
@@ -365,21 +381,13 @@ impl DrawList {
 
     /// Translates all marks.
     #[must_use]
-    pub fn moved(self, by: Point) -> Self {
+    pub(crate) fn moved(self, by: Point) -> Self {
         let marks = self.marks.into_iter().map(|mark| Mark { shape: mark.shape.moved(by), ..mark });
         Self { marks: marks.collect() }
     }
 
-    /// Returns the centres of the discs, in painting order.
-    pub fn discs(&self) -> impl Iterator<Item = Point> {
-        self.marks.iter().filter_map(|mark| match mark.shape {
-            Shape::Disc(middle, _) => Some(middle),
-            _ => None,
-        })
-    }
-
     /// Returns the labels, in painting order.
-    pub fn words(&self) -> impl Iterator<Item = &str> {
+    pub(crate) fn words(&self) -> impl Iterator<Item = &str> {
         self.marks.iter().filter_map(|mark| match &mark.shape {
             Shape::Text { text, .. } => Some(text.as_str()),
             _ => None,

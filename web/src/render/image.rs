@@ -19,7 +19,7 @@ pub enum Format {
 }
 
 /// Saves the draw list in the colours of the theme. `name` has no extension.
-pub fn save(list: &DrawList, (width, height): (f64, f64), name: String, format: Format) {
+pub(crate) fn save(list: &DrawList, (width, height): (f64, f64), name: String, format: Format) {
     let shown = document().query_selector(".canvas").ok().flatten().and_then(|canvas| canvas.dyn_into().ok());
     let Some(painter) = shown.and_then(Painter::new) else { return };
     match format {

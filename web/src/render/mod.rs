@@ -4,9 +4,9 @@
 pub(crate) mod area;
 mod compound;
 pub mod draw_list;
-pub mod image;
+pub(crate) mod image;
 pub(crate) mod labels;
-pub mod painter;
+pub(crate) mod painter;
 pub(crate) mod path;
 pub mod svg;
-pub mod text_box;
+pub(crate) mod text_box;

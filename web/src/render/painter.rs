@@ -15,7 +15,7 @@ use crate::render::text_box::text_width;
 const FONT: &str = "Inter, system-ui, -apple-system, 'Segoe UI', Roboto, 'Helvetica Neue', sans-serif";
 
 /// A canvas and the colours it is painted with.
-pub struct Painter {
+pub(crate) struct Painter {
     canvas: HtmlCanvasElement,
     context: CanvasRenderingContext2d,
     colours: HashMap<Token, String>,
@@ -44,7 +44,7 @@ fn is_new<T: PartialEq>(cached: &mut Option<T>, value: T) -> bool {
 impl Painter {
     /// Creates a painter for this canvas, with the colours of the current theme.
     #[must_use]
-    pub fn new(canvas: HtmlCanvasElement) -> Option<Self> {
+    pub(crate) fn new(canvas: HtmlCanvasElement) -> Option<Self> {
         let context = canvas.get_context("2d").ok()??.dyn_into().ok()?;
         let mut painter = Self { canvas, context, colours: HashMap::new(), cached: RefCell::default() };
         painter.read_theme();
@@ -53,13 +53,13 @@ impl Painter {
 
     /// Moves the painter, with its colours, to another canvas, which may be detached.
     #[must_use]
-    pub fn with_canvas(self, canvas: HtmlCanvasElement) -> Option<Self> {
+    pub(crate) fn with_canvas(self, canvas: HtmlCanvasElement) -> Option<Self> {
         let context = canvas.get_context("2d").ok()??.dyn_into().ok()?;
         Some(Self { canvas, context, ..self })
     }
 
     /// Reloads the colours from the style sheet.
-    pub fn read_theme(&mut self) {
+    pub(crate) fn read_theme(&mut self) {
         let Some(window) = web_sys::window() else { return };
         // A custom property is resolved only where it is used, so borrow the canvas's own `color`.
         let style = self.canvas.style();
@@ -73,7 +73,7 @@ impl Painter {
     }
 
     /// Paints the list on a canvas of this size in CSS pixels, sharp on screens of any density.
-    pub fn paint(&self, list: &DrawList, width: f64, height: f64) {
+    pub(crate) fn paint(&self, list: &DrawList, width: f64, height: f64) {
         let density = web_sys::window().map_or(1.0, |window| window.device_pixel_ratio());
         let (wide, high) = (to_pixels(width * density), to_pixels(height * density));
         if self.canvas.width() != wide || self.canvas.height() != high {
@@ -93,7 +93,7 @@ impl Painter {
 
     /// Returns the value of a colour in the current theme.
     #[must_use]
-    pub fn colour(&self, token: Token) -> &str {
+    pub(crate) fn colour(&self, token: Token) -> &str {
         self.colours.get(&token).map_or("", String::as_str)
     }
 

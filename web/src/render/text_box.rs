@@ -6,7 +6,7 @@ use super::draw_list::{DrawList, Shape};
 
 /// Returns the width of a label, in pixels.
 #[must_use]
-pub fn text_width(text: &str, size: f64, weight: u16) -> f64 {
+pub(crate) fn text_width(text: &str, size: f64, weight: u16) -> f64 {
     let em = |letter: char| match letter {
         'i' | 'j' | 'l' | 'I' | '.' | ',' | ':' | ';' | '|' | '!' | '\'' | '’' | '·' | ' ' => 0.3,
         'f' | 't' | 'r' | '(' | ')' | '[' | ']' | '/' => 0.4,
@@ -22,7 +22,7 @@ pub fn text_width(text: &str, size: f64, weight: u16) -> f64 {
 
 /// Shortens a label with an ellipsis until it is at most `width` pixels wide.
 #[must_use]
-pub fn fit(text: &str, size: f64, weight: u16, width: f64) -> String {
+pub(crate) fn fit(text: &str, size: f64, weight: u16, width: f64) -> String {
     if text_width(text, size, weight) <= width {
         return text.to_owned();
     }
@@ -52,7 +52,7 @@ pub(crate) fn text_areas(list: &DrawList) -> impl Iterator<Item = (&str, f64, Ar
 
 /// Describes each label that is cut off, overlaps another one, or is smaller than `font_min`.
 #[must_use]
-pub fn layout_problems(list: &DrawList, width: f64, height: f64, font_min: f64) -> Vec<String> {
+pub(crate) fn layout_problems(list: &DrawList, width: f64, height: f64, font_min: f64) -> Vec<String> {
     let boxes: Vec<_> = text_areas(list).collect();
     let mut problems = Vec::new();
     for (index, &(text, size, area)) in boxes.iter().enumerate() {

@@ -8,7 +8,7 @@ use crate::text::{format, story};
 
 /// Describes an event in a sentence without a full stop.
 #[must_use]
-pub fn event(event: &Event) -> String {
+pub(crate) fn event(event: &Event) -> String {
     if let Some(sentence) = story::alone(event) {
         return sentence;
     }
@@ -57,7 +57,7 @@ pub fn event(event: &Event) -> String {
 
 /// Names a kind of message, with its article.
 #[must_use]
-pub const fn message(kind: MessageKind) -> &'static str {
+pub(crate) const fn message(kind: MessageKind) -> &'static str {
     match kind {
         MessageKind::Client => "a client request",
         MessageKind::ClientAnswer => "a response to a client",
@@ -95,7 +95,7 @@ pub const fn message(kind: MessageKind) -> &'static str {
 
 /// Describes why a message was lost.
 #[must_use]
-pub const fn loss(reason: LossReason) -> &'static str {
+pub(crate) const fn loss(reason: LossReason) -> &'static str {
     match reason {
         LossReason::Loss => "the network dropped it",
         LossReason::Cut => "the link was cut",
@@ -106,7 +106,7 @@ pub const fn loss(reason: LossReason) -> &'static str {
 
 /// Summarises the content of a Raft log entry in a word or two.
 #[must_use]
-pub fn entry(content: &ContentView) -> String {
+pub(crate) fn entry(content: &ContentView) -> String {
     match content {
         ContentView::Empty => "no-op".into(),
         ContentView::Seats { .. } => "config".into(),
@@ -118,7 +118,7 @@ pub fn entry(content: &ContentView) -> String {
 
 /// Describes the content of a Raft log entry in full.
 #[must_use]
-pub fn entry_in_full(content: &ContentView) -> String {
+pub(crate) fn entry_in_full(content: &ContentView) -> String {
     match content {
         ContentView::Empty => "no-op of a new leader".into(),
         ContentView::Seats { voters, learners } if learners.is_empty() => {

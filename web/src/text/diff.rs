@@ -10,7 +10,7 @@ use crate::text::format;
 
 /// Lists the changes of a node, ignoring when it last saw other members.
 #[must_use]
-pub fn node(before: &NodeView, after: &NodeView) -> Vec<String> {
+pub(crate) fn node(before: &NodeView, after: &NodeView) -> Vec<String> {
     let mut lines = Vec::new();
     let process = |state| match state {
         ProcessState::Running => "running",
@@ -52,7 +52,7 @@ const fn state(state: State) -> &'static str {
 
 /// Lists the changes of a key: its owners, and the versions that each replica gained or lost.
 #[must_use]
-pub fn key(before: &KeyView, after: &KeyView) -> Vec<String> {
+pub(crate) fn key(before: &KeyView, after: &KeyView) -> Vec<String> {
     let mut lines = Vec::new();
     if before.primaries != after.primaries {
         lines.push(format!("its owners are {}", format::list(&after.primaries)));

@@ -25,25 +25,25 @@ fn with_decimals(at: Time, places: usize) -> String {
 
 /// Formats a time to the millisecond: `2.428 s`, or `14:03:22.428` in a real cluster.
 #[must_use]
-pub fn moment(at: Time) -> String {
+pub(crate) fn moment(at: Time) -> String {
     with_decimals(at, 3)
 }
 
 /// Formats a time to a tenth of a millisecond, so that the playback clock visibly moves in slow motion.
 #[must_use]
-pub fn fine_moment(at: Time) -> String {
+pub(crate) fn fine_moment(at: Time) -> String {
     with_decimals(at, 4)
 }
 
 /// Formats a time to the nanosecond, for events that the shorter forms cannot distinguish.
 #[must_use]
-pub fn exact_moment(at: Time) -> String {
+pub(crate) fn exact_moment(at: Time) -> String {
     with_decimals(at, 9)
 }
 
 /// Formats a duration: `12.4 ms`, `340 ms`, `2.5 s`, `3 min 20 s`.
 #[must_use]
-pub fn duration(duration: Duration) -> String {
+pub(crate) fn duration(duration: Duration) -> String {
     let us = duration.as_micros();
     if us < 100_000 {
         format!("{}.{} ms", us / 1_000, us / 100 % 10)
@@ -58,7 +58,7 @@ pub fn duration(duration: Duration) -> String {
 
 /// Formats a duration in whole units: `8 s`, `3 min`, `30 h`, `12 days`.
 #[must_use]
-pub fn roughly(duration: Duration) -> String {
+pub(crate) fn roughly(duration: Duration) -> String {
     match duration.as_secs() {
         seconds @ ..120 => format!("{seconds} s"),
         seconds @ ..7_200 => format!("{} min", seconds / 60),
@@ -69,7 +69,7 @@ pub fn roughly(duration: Duration) -> String {
 
 /// Returns the shortened value of a version, or `expired` or `deleted` if it has none.
 #[must_use]
-pub fn value(version: &VersionView, letters: usize) -> String {
+pub(crate) fn value(version: &VersionView, letters: usize) -> String {
     match (&version.value, version.deadline_ms) {
         (Some(value), _) => short(value, letters),
         (None, Some(_)) => "expired".into(),
@@ -79,7 +79,7 @@ pub fn value(version: &VersionView, letters: usize) -> String {
 
 /// Returns the label for a read that found no value.
 #[must_use]
-pub const fn nothing(absence: Option<AbsenceView>) -> &'static str {
+pub(crate) const fn nothing(absence: Option<AbsenceView>) -> &'static str {
     match absence {
         Some(AbsenceView::Ended) => "expired",
         Some(AbsenceView::Deleted) => "deleted",
@@ -89,7 +89,7 @@ pub const fn nothing(absence: Option<AbsenceView>) -> &'static str {
 
 /// Formats a speed as a ratio.
 #[must_use]
-pub const fn ratio(speed: Speed) -> &'static str {
+pub(crate) const fn ratio(speed: Speed) -> &'static str {
     match speed {
         Speed::Thousandth => "1/1000",
         Speed::Hundredth => "1/100",
@@ -103,7 +103,7 @@ pub const fn ratio(speed: Speed) -> &'static str {
 
 /// Describes a speed in words.
 #[must_use]
-pub const fn pace(speed: Speed) -> &'static str {
+pub(crate) const fn pace(speed: Speed) -> &'static str {
     match speed {
         Speed::Thousandth => "1 s of screen = 1 ms of cluster",
         Speed::Hundredth => "1 s of screen = 10 ms of cluster",
@@ -117,7 +117,7 @@ pub const fn pace(speed: Speed) -> &'static str {
 
 /// Describes a condition for "Run until".
 #[must_use]
-pub const fn condition(condition: Condition) -> &'static str {
+pub(crate) const fn condition(condition: Condition) -> &'static str {
     match condition {
         Condition::Delivered => "a message arrives",
         Condition::Answered => "a client gets a response",
@@ -132,7 +132,7 @@ pub const fn condition(condition: Condition) -> &'static str {
 
 /// Joins names: `A`, `A and B`, `A, B and C`.
 #[must_use]
-pub fn list<T: Display>(names: &[T]) -> String {
+pub(crate) fn list<T: Display>(names: &[T]) -> String {
     match names {
         [] => "none".into(),
         [one] => one.to_string(),
@@ -145,13 +145,13 @@ pub fn list<T: Display>(names: &[T]) -> String {
 
 /// Formats a count with its noun: `1 node`, `5 nodes`.
 #[must_use]
-pub fn count<N: Display + PartialEq + From<u8>>(number: N, noun: &str) -> String {
+pub(crate) fn count<N: Display + PartialEq + From<u8>>(number: N, noun: &str) -> String {
     if number == N::from(1) { format!("1 {noun}") } else { format!("{number} {noun}s") }
 }
 
 /// Truncates text to at most `letters` characters.
 #[must_use]
-pub fn short(text: &str, letters: usize) -> String {
+pub(crate) fn short(text: &str, letters: usize) -> String {
     if text.chars().count() <= letters {
         return text.into();
     }
@@ -161,7 +161,7 @@ pub fn short(text: &str, letters: usize) -> String {
 
 /// Abbreviates a name to two or three characters: its trailing number, or else its beginning.
 #[must_use]
-pub fn badge(name: &str) -> &str {
+pub(crate) fn badge(name: &str) -> &str {
     let end = |count: usize| name.char_indices().nth(count).map_or(name.len(), |(at, _)| at);
     if end(2) == name.len() {
         return name;
@@ -172,7 +172,7 @@ pub fn badge(name: &str) -> &str {
 
 /// Formats bytes in a suitable unit: `812 B`, `3.1 MB`.
 #[must_use]
-pub fn bytes(count: u64) -> String {
+pub(crate) fn bytes(count: u64) -> String {
     let units = [(1_000_000_000_000, "TB"), (1_000_000_000, "GB"), (1_000_000, "MB"), (1_000, "kB")];
     match units.into_iter().find(|(size, _)| count >= *size) {
         Some((size, unit)) => format!("{}.{} {unit}", count / size, count % size * 10 / size),
@@ -182,14 +182,14 @@ pub fn bytes(count: u64) -> String {
 
 /// Capitalises the first letter.
 #[must_use]
-pub fn sentence(text: &str) -> String {
+pub(crate) fn sentence(text: &str) -> String {
     let mut letters = text.chars();
     letters.next().map(|first| first.to_uppercase().chain(letters).collect()).unwrap_or_default()
 }
 
 /// Returns the verb for a kind of operation.
 #[must_use]
-pub const fn verb(operation: OperationKind) -> &'static str {
+pub(crate) const fn verb(operation: OperationKind) -> &'static str {
     match operation {
         OperationKind::Get => "get",
         OperationKind::Put => "put",
@@ -199,7 +199,7 @@ pub const fn verb(operation: OperationKind) -> &'static str {
 
 /// Returns the verb for an operation, prefixed with `strong` for a strong key.
 #[must_use]
-pub const fn operation_verb(operation: &OperationView) -> &'static str {
+pub(crate) const fn operation_verb(operation: &OperationView) -> &'static str {
     match (operation.is_strong, operation.operation) {
         (false, _) if operation.is_change => "change",
         (false, kind) => verb(kind),
@@ -211,7 +211,7 @@ pub const fn operation_verb(operation: &OperationView) -> &'static str {
 
 /// Returns a branch's name: the time at which it forked, or the setting in which it differs.
 #[must_use]
-pub fn branch(branch: &BranchView) -> String {
+pub(crate) fn branch(branch: &BranchView) -> String {
     match (branch.id, branch.since) {
         (0, _) => "main".into(),
         (_, Time::ZERO) => {

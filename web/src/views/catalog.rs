@@ -6,7 +6,7 @@ use crate::model::StageView;
 
 /// Returns a view's drawing; `None` for the views that are tables or charts.
 #[must_use]
-pub const fn drawing(view: StageView) -> Option<&'static Drawing> {
+pub(crate) const fn drawing(view: StageView) -> Option<&'static Drawing> {
     match view {
         StageView::Ring => Some(&ring::DRAWING),
         StageView::Quorum => Some(&quorum::DRAWING),

@@ -4,18 +4,18 @@
 //! that shows it and reports user actions as a `ViewMsg`. All drawings share `stage` instead, whose spots open a `menu`.
 //! To add a view, add a `StageView` variant; compiler errors point to the remaining places.
 
-pub mod catalog;
+pub(crate) mod catalog;
 mod causality;
 mod cluster;
 pub mod common;
 pub mod gossip;
-pub mod history;
+pub(crate) mod history;
 mod linearization;
 pub(crate) mod menu;
-pub mod merkle;
-pub mod metrics;
-pub mod quorum;
-pub mod raft;
+pub(crate) mod merkle;
+pub(crate) mod metrics;
+pub(crate) mod quorum;
+pub(crate) mod raft;
 pub mod ring;
 pub mod spacetime;
 pub(crate) mod stage;

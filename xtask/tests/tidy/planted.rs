@@ -15,8 +15,8 @@ fn bugs_are_planted_only_with_the_macro() {
     let definitions = ["core/src/planted.rs", "core/src/config.rs"];
     let mut problems = Vec::new();
     for (name, code) in node_sources().filter(|(name, _)| !definitions.contains(&name.as_str())) {
-        for word in ["PlantedBug", "has_bug"].into_iter().filter(|word| code.contains(word)) {
-            problems.push(format!("{name} names `{word}`: use a `planted!` statement"));
+        if code.contains("PlantedBug") {
+            problems.push(format!("{name} names `PlantedBug`: use a `planted!` statement"));
         }
     }
     none(&problems);

@@ -165,7 +165,7 @@ impl Checker {
     fn check_mint(&mut self, cluster: &Cluster, host: HostIndex, key: &Key, dot: Dot, is_named: bool) {
         self.writers.insert(dot.actor, host);
         self.note_unknown_regions(&cluster.hosts[host], key, dot);
-        let stored = shard::held(cluster.hosts[host].store_of(Position::of(key).slice()).memory(), key);
+        let stored = shard::load(cluster.hosts[host].store_of(Position::of(key).slice()).memory(), key);
         let Some(set) = stored.ok().filter(|set| set.context().covers(dot)) else {
             return self.growth.note_unstored(key, dot);
         };

@@ -24,19 +24,19 @@ impl Host {
     pub(super) fn knows(&self, key: &Key, dot: Dot) -> bool {
         let slice = Position::of(key).slice();
         let memory = self.store_of(slice).memory();
-        let held = shard::held(memory, key).is_ok_and(|set| set.context().covers(dot));
+        let held = shard::load(memory, key).is_ok_and(|set| set.context().covers(dot));
         held || self.has_forgotten(slice, dot) || shard::hinted(memory, key).any(|(_, set)| set.context().covers(dot))
     }
 
     /// Returns true if its replica of a key has a value.
     pub(crate) fn has_value(&self, key: &Key) -> bool {
-        shard::held(self.store_of(Position::of(key).slice()).memory(), key).is_ok_and(|set| set.value_count() > 0)
+        shard::load(self.store_of(Position::of(key).slice()).memory(), key).is_ok_and(|set| set.value_count() > 0)
     }
 
     /// Returns the live versions of a key on its disk.
     pub(super) fn live(&self, key: &Key) -> BTreeSet<Dot> {
         let memory = self.store_of(Position::of(key).slice()).memory();
-        shard::held(memory, key).map(|set| set.live().map(|(dot, _)| dot).collect()).unwrap_or_default()
+        shard::load(memory, key).map(|set| set.live().map(|(dot, _)| dot).collect()).unwrap_or_default()
     }
 }
 

@@ -165,7 +165,7 @@ impl Checker {
             let slice = Position::of(key).slice();
             let has_row = |host: &HostIndex| {
                 let host = &cluster.hosts[*host];
-                let held = shard::held(host.store_of(slice).memory(), key);
+                let held = shard::load(host.store_of(slice).memory(), key);
                 // A tombstone from a node whose clock was ahead counts as old only once all clocks have caught up.
                 let over_since =
                     |version: &Version| version.value.expires_at().unwrap_or(WallTime(version.stamp.wall_ms));

@@ -70,12 +70,6 @@ impl History {
         self.oracle.acknowledge(at, key, dot, value, strict);
     }
 
-    /// Returns the number of acknowledgements so far, to pass as `before` for a read that begins now.
-    #[must_use]
-    pub const fn acknowledged(&self) -> u64 {
-        self.oracle.acknowledgements()
-    }
-
     /// Checks a read. Its versions must be consistent with the history. A strict read, served by a read quorum of
     /// owners, must also see the first `before` acknowledged writes.
     #[must_use]

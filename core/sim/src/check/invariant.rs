@@ -97,54 +97,6 @@ pub enum Invariant {
 }
 
 impl Invariant {
-    /// All invariants.
-    pub const ALL: [Self; 44] = [
-        Self::AcknowledgedIsKept,
-        Self::DotsAreUnique,
-        Self::SiblingsFollowHistory,
-        Self::DeletedStaysDeleted,
-        Self::StrictReadsAreFresh,
-        Self::OneReply,
-        Self::ReplicasConverge,
-        Self::HintsAreDrained,
-        Self::OneLayout,
-        Self::OneMembership,
-        Self::IdleRepairsNothing,
-        Self::QueuesAreBounded,
-        Self::ListsFollowTokens,
-        Self::OneContent,
-        Self::JoinsMoveToJoiner,
-        Self::LiveAreNotBuried,
-        Self::DeadAreFound,
-        Self::HealedCoreProgresses,
-        Self::OneEffect,
-        Self::OneSpanEach,
-        Self::StepsAreBounded,
-        Self::ChangesEnd,
-        Self::OldProgramsRead,
-        Self::DeadlinesAreKept,
-        Self::EndedStaysEnded,
-        Self::EndedIsCollected,
-        Self::ListsAreWhole,
-        Self::StrongOrderIsOne,
-        Self::StrongAnswersFit,
-        Self::StrongKeysAnswer,
-        Self::StrongVotersStay,
-        Self::CorruptionIsRepaired,
-        Self::StrongVotersAreEnough,
-        Self::StrongReplicasAreKept,
-        Self::StrongMajorityServes,
-        Self::StrongResponsesAreTrue,
-        Self::StrongRevisionsGrow,
-        Self::StrongTtlsAreKept,
-        Self::StrongWatchesKeepUp,
-        Self::StrongCostsAreBounded,
-        Self::StrongProgramsAreAtomic,
-        Self::CountersAreExact,
-        Self::AddsWin,
-        Self::FullSetsShrink,
-    ];
-
     /// Returns the invariant as a sentence.
     #[must_use]
     #[allow(clippy::too_many_lines, reason = "one table")]

@@ -24,7 +24,7 @@ pub struct Distribution {
 impl World {
     /// Returns the positions of the stored keys, and the previous ring.
     #[must_use]
-    pub fn distribution(&self) -> Distribution {
+    pub(crate) fn distribution(&self) -> Distribution {
         let stores = self.cluster.present().flat_map(Host::stores);
         let rows = stores.flat_map(|store| store.memory().rows(Space::Objects));
         // The storage key of an object starts with its position.

@@ -248,7 +248,7 @@ impl World {
         let mut losses = self.checker.losses.clone();
         losses.retain_corrupt(|store, key| {
             let store = self.cluster.hosts[store].store_of(Position::of(key).slice());
-            shard::held(store.memory(), key).is_err()
+            shard::load(store.memory(), key).is_err()
         });
         let may = losses.lose(host, scope, |key, dot| self.owners_that_have(key, dot));
         self.checker.losses = losses;
@@ -264,7 +264,7 @@ impl World {
             let store = self.cluster.hosts[*host].store_of(at.slice());
             self.cluster.hosts[*host].has_forgotten(at.slice(), dot)
                 || store.memory().is_durable(Space::Objects, &shard::object_key(key))
-                    && shard::held(store.memory(), key).is_ok_and(|set| set.context().covers(dot))
+                    && shard::load(store.memory(), key).is_ok_and(|set| set.context().covers(dot))
         };
         indexes.iter().all(has).then_some(indexes)
     }

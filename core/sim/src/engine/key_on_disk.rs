@@ -34,11 +34,11 @@ pub struct RowOnDisk {
 impl World {
     /// Returns what every disk holds of a key, whether or not its node is running.
     #[must_use]
-    pub fn key_on_disk(&self, key: &Key) -> KeyOnDisk {
+    pub(crate) fn key_on_disk(&self, key: &Key) -> KeyOnDisk {
         let (mut sets, mut rows) = (Vec::new(), Vec::new());
         for host in self.cluster.hosts() {
             let memory = host.store_of(Position::of(key).slice()).memory();
-            let replica = shard::held(memory, key).ok().map(|set| (None, set));
+            let replica = shard::load(memory, key).ok().map(|set| (None, set));
             let hints = shard::hinted(memory, key).map(|(owner, set)| (Some(owner), set));
             for (hint_for, set) in replica.into_iter().chain(hints) {
                 let versions = VersionView::all_of(&set, |_| None);

@@ -188,13 +188,13 @@ impl World {
 
     /// Returns the counters so far.
     #[must_use]
-    pub const fn tally(&self) -> &Tally {
+    pub(crate) const fn tally(&self) -> &Tally {
         &self.checker.tally
     }
 
     /// Returns the result of the run so far.
     #[must_use]
-    pub fn verdict(&self) -> Verdict {
+    pub(crate) fn verdict(&self) -> Verdict {
         Verdict {
             violations: self.violations().to_vec(),
             tally: self.tally().clone(),

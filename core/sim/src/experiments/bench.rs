@@ -86,12 +86,6 @@ impl Bench {
         self.steps
     }
 
-    /// Returns the simulation.
-    #[must_use]
-    pub const fn world(&self) -> &World {
-        &self.world
-    }
-
     fn request(&mut self, operation: ClientOperation) {
         let node = self.rng.pick(&self.nodes).expect("a cluster has nodes").clone();
         let client = format!("client {}", self.operations % 10);

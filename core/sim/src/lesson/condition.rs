@@ -60,23 +60,23 @@ pub enum Condition {
 #[serde(default, deny_unknown_fields)]
 pub struct RequestPattern {
     /// The client.
-    pub client: Option<String>,
+    pub(crate) client: Option<String>,
     /// The operation.
-    pub operation: Option<OperationKind>,
+    pub(crate) operation: Option<OperationKind>,
     /// The key; defaults to the lesson's.
-    pub key: Option<Key>,
+    pub(crate) key: Option<Key>,
     /// The kind of response.
-    pub answer: Option<ResponseKind>,
+    pub(crate) answer: Option<ResponseKind>,
     /// Words that must all occur in the written or returned values.
-    pub has: Vec<String>,
+    pub(crate) has: Vec<String>,
     /// Words that must not occur in these values. The empty word occurs in every value.
-    pub lacks: Vec<String>,
+    pub(crate) lacks: Vec<String>,
 }
 
 /// The kind of response that a client received.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub enum ResponseKind {
+pub(crate) enum ResponseKind {
     /// No response yet.
     Open,
     /// An error or a timeout.
@@ -98,16 +98,16 @@ pub enum ResponseKind {
 #[serde(default, deny_unknown_fields)]
 pub struct Held {
     /// The key; defaults to the lesson's.
-    pub key: Option<Key>,
+    pub(crate) key: Option<Key>,
     /// The nodes that must all match; defaults to the owners of the key.
-    pub by: Vec<NodeId>,
+    pub(crate) by: Vec<NodeId>,
     /// The number of siblings.
-    pub values: Option<u8>,
+    pub(crate) values: Option<u8>,
     /// Words that must all occur in the values.
-    pub has: Vec<String>,
+    pub(crate) has: Vec<String>,
     /// Words that must not occur in the values.
-    pub lacks: Vec<String>,
+    pub(crate) lacks: Vec<String>,
     /// True if they must hold the learner's latest acknowledged write, and no other write has replaced it or won by its
     /// timestamp.
-    pub newest: bool,
+    pub(crate) newest: bool,
 }

@@ -19,7 +19,7 @@ use quorate_core::id::{Key, NodeId};
 use quorate_core::time::Time;
 use serde::{Deserialize, Serialize};
 
-pub use self::condition::{Condition, Held, RequestPattern, ResponseKind};
+pub use self::condition::{Condition, Held, RequestPattern};
 pub use self::display::{LessonStage, Traffic};
 pub(super) use self::progress::LessonProgress;
 pub use self::rules::forbidden;
@@ -44,7 +44,7 @@ pub struct Lesson {
     pub start: Schedule,
     /// The number of filler keys written before the steps of `start`: `item-1`, `item-2` and so on.
     #[serde(default)]
-    pub stock: u16,
+    pub(crate) stock: u16,
     /// The moment at which the learner takes over.
     pub begin: Time,
     /// The key that the lesson is about.
@@ -159,7 +159,7 @@ pub struct Goal {
 #[serde(deny_unknown_fields)]
 pub struct NearMiss {
     /// The condition that detects it.
-    pub when: Condition,
+    pub(crate) when: Condition,
     /// The feedback, shown after "Not yet: ". It may use the same placeholders as [`Goal::reached`].
     pub say: String,
     /// An example of it, for tests.

@@ -50,15 +50,15 @@ impl Default for Workload {
 
 impl Workload {
     /// The maximum number of operations per second.
-    pub const PER_SECOND_MAX: u16 = 1_000;
+    pub(crate) const PER_SECOND_MAX: u16 = 1_000;
     /// The maximum number of keys.
-    pub const KEYS_MAX: u16 = 1_000;
+    pub(crate) const KEYS_MAX: u16 = 1_000;
 
     /// Checks that all parameters are in range.
     ///
     /// # Errors
     /// A message that names the parameter that is out of range.
-    pub fn validate(&self) -> Result<(), String> {
+    pub(crate) fn validate(&self) -> Result<(), String> {
         let within = |what: &str, given: u16, least: u16, most: u16| {
             let fits = (least..=most).contains(&given);
             if fits { Ok(()) } else { Err(format!("{what} must be {least} to {most}, not {given}")) }

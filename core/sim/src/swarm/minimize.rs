@@ -11,7 +11,7 @@ use quorate_core::config::{Repair, Replication, Timing};
 use quorate_core::time::Time;
 
 use super::related::{Trait, are_related, traits};
-use crate::{Action, ClientOperation, CrashEffect, Invariant, Network, RequestOptions, Schedule, Setting, Step};
+use crate::{Action, ClientOperation, CrashEffect, Network, RequestOptions, Schedule, Setting, Step};
 
 /// The schedule length up to which all pairs of steps are tried, not only related ones.
 const EVERY_PAIR_MAX: usize = 16;
@@ -34,7 +34,7 @@ pub struct Progress {
     /// Runs so far.
     pub runs: u32,
     /// The maximum number of runs.
-    pub budget_runs: u32,
+    pub(crate) budget_runs: u32,
     /// The length of the shortest schedule so far.
     pub steps: usize,
 }
@@ -46,18 +46,6 @@ pub struct Minimized {
     pub schedule: Schedule,
     /// The number of runs used.
     pub runs: u32,
-}
-
-/// Shrinks a schedule while it still violates the invariant. Stops after `budget_runs` runs, or when `progress` breaks.
-/// A schedule that does not violate the invariant is returned unchanged.
-pub fn minimize(
-    schedule: &Schedule,
-    invariant: Invariant,
-    budget_runs: u32,
-    progress: &mut dyn FnMut(Progress) -> ControlFlow<()>,
-) -> Minimized {
-    let mut check = |candidate: &Schedule| candidate.breaks(invariant);
-    minimize_by(schedule, budget_runs, &mut check, progress)
 }
 
 /// Like [`minimize`], for any kind of failure. `check` returns the time of the failure, or `None` if there is none.

@@ -48,20 +48,20 @@ impl Transfer {
 #[derive(Clone, Copy, Debug)]
 pub struct Scenario {
     /// The seed, which also picks the node.
-    pub seed: u64,
+    pub(crate) seed: u64,
     /// What is transferred.
     pub transfer: Transfer,
     /// The capacity of the links.
-    pub bandwidth: Bandwidth,
+    pub(crate) bandwidth: Bandwidth,
     /// Their round-trip time.
-    pub round_trip: Duration,
+    pub(crate) round_trip: Duration,
     /// The size of a value.
     pub value_bytes: usize,
     /// The number of keys.
     pub keys: usize,
     /// The time after which the node is partitioned for two seconds, which loses what is in flight. Such a run must
     /// only complete.
-    pub interrupted_after: Option<Duration>,
+    pub(crate) interrupted_after: Option<Duration>,
 }
 
 impl Scenario {

@@ -26,26 +26,26 @@ const TOGETHER: Duration = Duration::from_secs(2);
 
 /// A sentence with its time.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Line {
+pub(crate) struct Line {
     /// The time.
-    pub at: Time,
+    pub(crate) at: Time,
     /// The sentence.
-    pub text: String,
+    pub(crate) text: String,
 }
 
 /// The explanation of a violation. It displays one sentence per line, with the violated invariant last.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Story {
     /// The sentences, in chronological order.
-    pub lines: Vec<Line>,
+    pub(crate) lines: Vec<Line>,
     /// The number of sentences omitted as less relevant.
-    pub left_out: usize,
+    pub(crate) left_out: usize,
     /// The sentence of the violated invariant.
-    pub promise: &'static str,
+    pub(crate) promise: &'static str,
     /// The time at which the violation was detected.
-    pub at: Time,
+    pub(crate) at: Time,
     /// The details of the violation.
-    pub found: String,
+    pub(crate) found: String,
 }
 
 impl Story {

@@ -16,9 +16,9 @@ const BACKLOG_BYTES_MAX: u64 = 64 * 1_024 * 1_024;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Bandwidth {
     /// The rate.
-    pub bits_per_second: u64,
+    pub(crate) bits_per_second: u64,
     /// The delay that the router's queue adds when it is full.
-    pub queue: Duration,
+    pub(crate) queue: Duration,
 }
 
 impl Bandwidth {
@@ -30,7 +30,7 @@ impl Bandwidth {
 
     /// Returns the time in which an idle link transmits these bytes.
     #[must_use]
-    pub fn time_for(self, bytes: u64) -> Duration {
+    pub(crate) fn time_for(self, bytes: u64) -> Duration {
         Duration::from_micros(bytes.saturating_mul(8_000_000) / self.bits_per_second.max(1))
     }
 }

@@ -131,7 +131,7 @@ impl SimStore {
     /// Free bytes below which values and hints are rejected.
     pub const VALUES_RESERVE_BYTES: u64 = 1_024;
     /// Free bytes below which tombstones are rejected too.
-    pub const TOMBSTONES_RESERVE_BYTES: u64 = 512;
+    pub(crate) const TOMBSTONES_RESERVE_BYTES: u64 = 512;
 
     /// Creates a store with these rows.
     pub(crate) fn of(memory: MemoryStore) -> Self {

@@ -8,9 +8,10 @@ use core::time::Duration;
 use std::println;
 
 use super::harness::{SECOND, Simulator, ms, name, record};
+use crate::membership::Member;
 use crate::membership::message::MemberUpdate;
+use crate::membership::message::{PIGGYBACK_BYTES_MAX, PIGGYBACK_UPDATES_MAX};
 use crate::membership::rumor::{Rumors, sends_max};
-use crate::membership::{Member, PIGGYBACK_BYTES_MAX, PIGGYBACK_UPDATES_MAX};
 
 #[test]
 fn an_update_reaches_all_members_in_logarithmic_rounds() {

@@ -10,9 +10,8 @@ use core::time::Duration;
 use crate::config::Timing;
 pub(super) use crate::fixtures::name;
 use crate::id::{ActorId, Address, NodeId, Zone};
-use crate::membership::{
-    Change, ChangeKind, Effects, Member, Membership, MembershipMessage, SYNC_BYTES_MAX, SYNC_MEMBERS_MAX, State,
-};
+use crate::membership::message::{SYNC_BYTES_MAX, SYNC_MEMBERS_MAX};
+use crate::membership::{Change, ChangeKind, Effects, Member, Membership, MembershipMessage, State};
 use crate::rng::Rng;
 use crate::time::Time;
 

@@ -7,9 +7,8 @@ use std::println;
 
 use super::harness::{SECOND, Simulator, in_state, ms, name, record, wire_bytes};
 use crate::config::Timing;
-use crate::membership::{
-    ChangeCause, ChangeKind, Effects, Member, Membership, MembershipMessage, SYNC_MEMBERS_MAX, State,
-};
+use crate::membership::message::SYNC_MEMBERS_MAX;
+use crate::membership::{ChangeCause, ChangeKind, Effects, Member, Membership, MembershipMessage, State};
 use crate::rng::Rng;
 use crate::time::Time;
 

@@ -11,9 +11,10 @@ use super::harness::{Simulator, in_state, name, record};
 use crate::config::Timing;
 use crate::id::{ActorId, Address, NodeId, Zone};
 use crate::limits;
+use crate::membership::message::{DigestEntry, PIGGYBACK_UPDATES_MAX, SYNC_MEMBERS_MAX};
 use crate::membership::{
-    Digest, DigestEntry, Effects, Member, MemberError, MemberUpdate, Membership, MembershipMessage, MessageError,
-    PIGGYBACK_UPDATES_MAX, SYNC_MEMBERS_MAX, State, Summary, Version,
+    Digest, Effects, Member, MemberError, MemberUpdate, Membership, MembershipMessage, MessageError, State, Summary,
+    Version,
 };
 use crate::rng::Rng;
 use crate::time::Time;

@@ -6,9 +6,11 @@ use proptest::prelude::*;
 
 use super::harness::{in_state, name, record};
 use crate::config::Timing;
+use crate::membership::member::INCARNATION_JUMP_MAX;
+use crate::membership::message::DigestEntry;
 use crate::membership::{
-    ChangeCause, ChangeKind, Digest, DigestEntry, Effects, INCARNATION_JUMP_MAX, INCARNATION_MAX, Member, MemberUpdate,
-    Membership, MembershipMessage, MessageError, State, Version,
+    ChangeCause, ChangeKind, Digest, Effects, INCARNATION_MAX, Member, MemberUpdate, Membership, MembershipMessage,
+    MessageError, State, Version,
 };
 use crate::rng::Rng;
 use crate::time::Time;

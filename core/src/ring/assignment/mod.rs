@@ -67,7 +67,7 @@ impl Before {
 
 /// A decoded assignment that no member could have produced. No state was changed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum MalformedAssignment {
+pub(crate) enum MalformedAssignment {
     /// The number of partitions is invalid.
     #[error("an assignment of {0} partitions: it must be a power of two up to {max}", max = limits::PARTITIONS_MAX)]
     Partitions(u16),

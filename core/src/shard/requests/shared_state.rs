@@ -73,7 +73,7 @@ impl SharedState {
         let any =
             if routing.rings.layout().bootstrap_replication().is_some() { limits::REPLICATION_MAX } else { replicas };
         let votes = if matches!(origin, Origin::Peer { .. }) { any } else { replicas };
-        request.validate_within(votes, any, context.start.config.value_bytes_max)?;
+        request.validate(votes, any, context.start.config.value_bytes_max)?;
         if !has_capacity {
             return Err(RequestError::Overloaded);
         }

@@ -279,6 +279,7 @@ pub(in crate::shard) fn merge(held: &mut SiblingSet, set: &SiblingSet) -> Result
     held.merge(set).map_err(|error| StorageError::Corrupt(format!("{error}")))
 }
 
+/// Reads a key's siblings. An absent key has an empty set.
 pub fn load<S: Storage>(storage: &S, key: &Key) -> Result<SiblingSet, StorageError> {
     with_object_key(key, |place| match storage.get(Space::Objects, place)? {
         Some(row) => decode(place, &row),

@@ -114,11 +114,6 @@ impl Sending {
         self.page.as_ref().is_some_and(|page| page.is_last)
     }
 
-    /// Returns the size of the buffered changes.
-    pub(super) const fn buffer_bytes(&self) -> usize {
-        self.changed_bytes
-    }
-
     /// Returns the bytes by which writes are ahead of the snapshot, or `None` if throttling them would not help.
     pub(super) fn debt(&self, now: Time) -> Option<usize> {
         let progresses = now.since(self.progressed_at) < STALLED_AFTER && !self.has_overflowed;
@@ -333,7 +328,7 @@ mod tests {
                         sending.note(&write(&mut source, place(&mut rng, count), row));
                     }
                 }
-                assert!(sending.buffer_bytes() <= 2 * ALLOWANCE, "{} bytes", sending.buffer_bytes());
+                assert!(sending.changed_bytes <= 2 * ALLOWANCE, "{} bytes", sending.changed_bytes);
                 assert!(sending.stored(Time::ZERO, 1, number));
             }
             assert!(count > 10 && source.rows(Space::Strong).eq(target.rows(Space::Strong)));
@@ -352,7 +347,7 @@ mod tests {
         let large = Bytes::from(vec![7; 1_024 * 1_024]);
         for number in 0..40 {
             sending.note(&write(&mut storage, number, Some(large.clone())));
-            assert!(sending.buffer_bytes() <= limits::SNAPSHOT_BUFFER_BYTES_MAX);
+            assert!(sending.changed_bytes <= limits::SNAPSHOT_BUFFER_BYTES_MAX);
         }
         assert!(sending.is_abandoned(Time::ZERO, true));
         assert!(!sending.stored(Time::ZERO, 1, 1), "the next page would lack changes");

@@ -29,11 +29,6 @@ const FULL_ABANDONED_AFTER: Duration = Duration::from_secs(5);
 const LOW_PAGES_MAX: u32 = 8;
 
 impl Replica {
-    /// Returns the size of the change buffer of each snapshot that is being sent.
-    pub(in crate::strong) fn snapshot_buffers(&self) -> impl Iterator<Item = usize> {
-        self.outgoing_snapshots.values().map(Sending::buffer_bytes)
-    }
-
     pub(in crate::strong) fn snapshot_stalled_for(&self, now: Time) -> Duration {
         let sending = self.outgoing_snapshots.values().filter(|_| self.raft.is_leader());
         sending.map(|sending| sending.stalled_for(now)).max().unwrap_or_default()

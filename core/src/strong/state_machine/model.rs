@@ -20,12 +20,16 @@ pub type Keys = BTreeMap<StrongKey, Stored>;
 /// All maps so far, by revision.
 #[derive(Clone, Debug)]
 pub struct Model {
+    /// The keys at each revision.
     pub maps: BTreeMap<Revision, Keys>,
     /// The time of each revision that was made under the rules of `ClusterVersion::STRONG_BOUNDS`.
     made_ms: BTreeMap<Revision, u64>,
     is_bounded: bool,
+    /// The replicated clock, which decides expiry.
     pub clock_ms: u64,
+    /// The oldest revision that can still be read.
     pub compaction_revision: Revision,
+    /// For each idempotency key, the sequence number and the result of its latest transaction.
     pub names: BTreeMap<u128, (u64, Result<Outcome, TransactionError>)>,
     fingerprints: BTreeMap<u128, Option<u64>>,
     /// The keys that programs created and deleted within one revision.
@@ -45,6 +49,7 @@ fn is_due(stored: &Stored, clock_ms: u64) -> bool {
 }
 
 impl Model {
+    /// Returns the keys at the current revision.
     pub fn now(&self) -> &Keys {
         &self.maps[&self.revision()]
     }
@@ -75,6 +80,7 @@ impl Model {
         self.made_ms.get(&revision).map(|made_ms| self.clock_ms.saturating_sub(*made_ms))
     }
 
+    /// Returns the current revision.
     pub fn revision(&self) -> Revision {
         *self.maps.last_key_value().expect("revision 0 is always present").0
     }
@@ -215,6 +221,7 @@ impl Model {
         Ok(())
     }
 
+    /// Applies a transaction, and returns its outcome.
     pub fn execute(&mut self, transaction: &Transaction) -> Result<Outcome, TransactionError> {
         let mut keys = self.now().clone();
         let succeeded = transaction.conditions.iter().all(|condition| holds(condition, keys.get(&condition.key)));
@@ -267,6 +274,7 @@ impl Model {
     }
 }
 
+/// Returns `true` if a condition holds for the stored key.
 pub fn holds(Condition { test, .. }: &Condition, stored: Option<&Stored>) -> bool {
     match (test, stored) {
         (Compare::Exists(exists), stored) => *exists == stored.is_some(),

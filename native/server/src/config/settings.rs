@@ -36,79 +36,79 @@ pub(crate) const REDIS_EVENTUAL_PORT_TAG: &str = "redis_eventual_port";
 #[derive(Clone, Debug)]
 pub struct Settings {
     /// The node's name.
-    pub node_id: NodeId,
+    pub(crate) node_id: NodeId,
     /// The listen address.
-    pub listen: SocketAddr,
+    pub(crate) listen: SocketAddr,
     /// The additional listen address, from `--kv-port`.
-    pub kv_listen: Option<SocketAddr>,
+    pub(crate) kv_listen: Option<SocketAddr>,
     /// The listen address of the Redis protocol for strong keys.
-    pub redis_listen: Option<SocketAddr>,
+    pub(crate) redis_listen: Option<SocketAddr>,
     /// The listen address of the Redis protocol for eventual keys.
-    pub redis_eventual_listen: Option<SocketAddr>,
+    pub(crate) redis_eventual_listen: Option<SocketAddr>,
     /// The distance from each Redis port to its standby port; 0 for none.
-    pub redis_standby_offset: u16,
+    pub(crate) redis_standby_offset: u16,
     /// The address advertised to peers.
-    pub advertise: Address,
+    pub(crate) advertise: Address,
     /// The data directory.
-    pub data_dir: PathBuf,
+    pub(crate) data_dir: PathBuf,
     /// The seed nodes to join through, excluding this node.
-    pub seeds: Vec<Address>,
+    pub(crate) seeds: Vec<Address>,
     /// The service for discovering more seeds. It is also listed in `seeds`.
-    pub discovery: Option<DiscoveryService>,
+    pub(crate) discovery: Option<DiscoveryService>,
     /// Nodes that bootstrap the cluster together. If empty, a node that finds no peer bootstraps one.
-    pub initial_nodes: Vec<NodeId>,
+    pub(crate) initial_nodes: Vec<NodeId>,
     /// True if the process waits to be stopped after the node has left permanently.
-    pub stay_when_left: bool,
+    pub(crate) stay_when_left: bool,
     /// False for a standalone node without peers.
-    pub gossip: bool,
+    pub(crate) gossip: bool,
     /// The peers whose traffic is compressed.
-    pub peer_compression: PeerCompression,
+    pub(crate) peer_compression: PeerCompression,
     /// The storage engine.
-    pub storage: StorageKind,
+    pub(crate) storage: StorageKind,
     /// The compression of stored rows.
-    pub storage_compression: StorageCompression,
+    pub(crate) storage_compression: StorageCompression,
     /// True if JSON responses are compressed.
-    pub response_compression: bool,
+    pub(crate) response_compression: bool,
     /// The point at which a write is acknowledged.
-    pub durability: Durability,
+    pub(crate) durability: Durability,
     /// The memory for the store's caches.
-    pub cache_size: CacheSize,
+    pub(crate) cache_size: CacheSize,
     /// Data-plane threads, 1 to 64.
-    pub shards: u8,
+    pub(crate) shards: u8,
     /// The memory limit for clients, in bytes.
-    pub client_memory: usize,
+    pub(crate) client_memory: usize,
     /// The TLS files; `None` disables TLS.
-    pub tls: Option<TlsFiles>,
+    pub(crate) tls: Option<TlsFiles>,
     /// The file of access tokens; `None` disables client authentication.
-    pub tokens_file: Option<PathBuf>,
+    pub(crate) tokens_file: Option<PathBuf>,
     /// The file with the peer secret; `None` if peers need none.
-    pub peer_secret_file: Option<PathBuf>,
+    pub(crate) peer_secret_file: Option<PathBuf>,
     /// The permissions of web pages.
     pub pages: PageRights,
     /// The format of log lines.
-    pub log_format: LogFormat,
+    pub(crate) log_format: LogFormat,
     /// File of the log; `None` for standard error.
-    pub log_file: Option<PathBuf>,
+    pub(crate) log_file: Option<PathBuf>,
     /// The file of the audit log, if there is one.
-    pub audit_log: Option<PathBuf>,
+    pub(crate) audit_log: Option<PathBuf>,
     /// The settings of Raft and of the history of the strong keys.
-    pub raft: RaftSettings,
+    pub(crate) raft: RaftSettings,
     pub(crate) integrations: Integrations,
     /// The configuration of the core.
-    pub core: Config,
+    pub(crate) core: Config,
 }
 
 /// The files for TLS, each in the PEM format.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct TlsFiles {
+pub(crate) struct TlsFiles {
     /// The node's certificate and any intermediate certificates.
-    pub certificate: PathBuf,
+    pub(crate) certificate: PathBuf,
     /// The private key of the certificate.
-    pub key: PathBuf,
+    pub(crate) key: PathBuf,
     /// The certificate authorities trusted for peers; `None` for a standalone node.
-    pub authority: Option<PathBuf>,
+    pub(crate) authority: Option<PathBuf>,
     /// The DNS name of the discovery service, if any.
-    pub service: Option<String>,
+    pub(crate) service: Option<String>,
 }
 
 /// An invalid combination of options. Nothing was started.

@@ -15,7 +15,7 @@ pub struct DurationSetting(pub Duration);
 
 /// A timeout: a duration, or `never`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Timeout(pub Option<Duration>);
+pub(crate) struct Timeout(pub(crate) Option<Duration>);
 
 /// A size such as `512KiB`, `1MiB` or `4096`, in bytes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -27,13 +27,13 @@ pub struct Endpoint(pub Address);
 
 /// The origin of a web page: scheme, host and port (RFC 6454).
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Origin {
+pub(crate) struct Origin {
     /// True for https, false for http.
-    pub secure: bool,
+    pub(crate) secure: bool,
     /// The host in lower case, without the brackets of an IPv6 address.
-    pub host: String,
+    pub(crate) host: String,
     /// The explicit port, or the scheme's default.
-    pub port: u16,
+    pub(crate) port: u16,
 }
 
 /// An invalid option value.
@@ -84,7 +84,7 @@ impl FromStr for DurationSetting {
 impl Origin {
     /// Returns the origin of pages served at an address.
     #[must_use]
-    pub fn of(secure: bool, address: &Address) -> Option<Self> {
+    pub(crate) fn of(secure: bool, address: &Address) -> Option<Self> {
         let (host, port) = address.as_str().rsplit_once(':')?;
         Some(Self { secure, host: plain_host(host), port: port.parse().ok()? })
     }

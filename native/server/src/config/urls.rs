@@ -14,7 +14,7 @@ const REGISTRY_NAME_BYTES_MAX: usize = 128;
 
 /// An `http` or `https` URL without credentials.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct HttpUrl {
+pub(crate) struct HttpUrl {
     pub(crate) is_secure: bool,
     /// The host and port to connect to.
     pub(crate) endpoint: String,
@@ -61,7 +61,7 @@ pub(crate) enum RegistryKind {
 
 /// A DNS name and the port of its members, or a registry and the name under which they register.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct DiscoveryService {
+pub(crate) struct DiscoveryService {
     address: Address,
     pub(crate) registry: Option<(RegistryKind, String)>,
 }
@@ -69,7 +69,7 @@ pub struct DiscoveryService {
 impl DiscoveryService {
     /// Returns the host and port, which serve as the seed for all discovered members.
     #[must_use]
-    pub const fn address(&self) -> &Address {
+    pub(crate) const fn address(&self) -> &Address {
         &self.address
     }
 

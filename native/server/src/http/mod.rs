@@ -34,8 +34,8 @@ use self::common::error::ApiError;
 use self::common::json_body::Form;
 use self::eventual::changes::SharedTail;
 use self::middleware::origin::Origins;
-pub use self::routes::Routes;
-pub use self::transport::server::Server;
+pub(crate) use self::routes::Routes;
+pub(crate) use self::transport::server::Server;
 #[cfg(any(test, fuzzing))]
 pub(crate) use self::untrusted::{read_body, read_target};
 use crate::build::Build;
@@ -56,7 +56,7 @@ use crate::security::tokens::Tokens;
 const BODY_OVERHEAD_BYTES: usize = 128 * 1_024;
 
 /// The state that all request handlers share.
-pub struct App {
+pub(crate) struct App {
     settings: Settings,
     build: Build,
     /// The options that were set explicitly.
@@ -89,11 +89,11 @@ pub struct App {
 
 /// The credentials with which this node authenticates clients and connects to other nodes.
 #[derive(Debug, Default)]
-pub struct Trust {
+pub(crate) struct Trust {
     /// The access tokens; `None` if authentication is disabled.
-    pub tokens: Option<Arc<Tokens>>,
+    pub(crate) tokens: Option<Arc<Tokens>>,
     /// The TLS client for requests to other nodes; `None` without TLS.
-    pub tls: Option<TlsClient>,
+    pub(crate) tls: Option<TlsClient>,
 }
 
 /// A connection's slot under the connection limit, held while it is open.
@@ -107,7 +107,7 @@ pub(crate) struct Certified;
 impl App {
     /// Creates the shared state.
     #[must_use]
-    pub fn new(
+    pub(crate) fn new(
         settings: Settings,
         build: Build,
         runtime: Arc<Runtime>,
@@ -153,7 +153,7 @@ impl App {
     }
 
     /// Rejects new requests, and waits up to `grace_period` for those in flight.
-    pub async fn stop(&self, grace_period: Duration) {
+    pub(crate) async fn stop(&self, grace_period: Duration) {
         self.stopping.send_replace(true);
         let all_ended = async {
             loop {

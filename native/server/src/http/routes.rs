@@ -511,7 +511,7 @@ fn gate(app: &Arc<App>, route: &'static Route) -> Gate {
 /// The router, with a fast path for the data routes: the router's layers cost as much as all other work on a small
 /// request before it reaches the core.
 #[derive(Clone)]
-pub struct Routes {
+pub(crate) struct Routes {
     router: Router,
     /// The access checks of the single-key routes, eventual and strong.
     data: Arc<[Gate]>,
@@ -520,7 +520,7 @@ pub struct Routes {
 impl Routes {
     /// Creates the routes of a node.
     #[must_use]
-    pub fn of(app: Arc<App>) -> Self {
+    pub(crate) fn of(app: Arc<App>) -> Self {
         let data = ROUTES
             .iter()
             .filter(|route| matches!(route.path, DATA | STRONG_DATA))

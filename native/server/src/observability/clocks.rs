@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 
 /// The sum of each node's actor counters. An actor whose node is unknown appears under its own id.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Clocks {
+pub(crate) struct Clocks {
     #[serde(with = "as_map")]
     clocks: Vec<(NodeId, u64)>,
 }
@@ -17,7 +17,7 @@ pub struct Clocks {
 impl Clocks {
     /// Summarises a version vector. `issuers` maps actors to their nodes.
     #[must_use]
-    pub fn of(vector: &VersionVector, issuers: &BTreeMap<ActorId, NodeId>) -> Self {
+    pub(crate) fn of(vector: &VersionVector, issuers: &BTreeMap<ActorId, NodeId>) -> Self {
         let mut clocks = Self { clocks: Vec::with_capacity(vector.len()) };
         let mut ranges = vector.iter().peekable();
         // The dot ranges of one actor are adjacent, in ascending order.
@@ -43,13 +43,13 @@ impl Clocks {
     }
 
     /// Iterates over the counters, ordered by node name.
-    pub fn iter(&self) -> impl Iterator<Item = (&NodeId, u64)> {
+    pub(crate) fn iter(&self) -> impl Iterator<Item = (&NodeId, u64)> {
         self.clocks.iter().map(|(node, count)| (node, *count))
     }
 
     /// Returns the sum of all counters, which grows with every write that the vector has seen.
     #[must_use]
-    pub fn total(&self) -> u64 {
+    pub(crate) fn total(&self) -> u64 {
         self.iter().fold(0, |total, (_, count)| total.saturating_add(count))
     }
 }

@@ -43,7 +43,7 @@ impl CachedSeries {
 
 /// All metrics of one node.
 #[derive(Debug)]
-pub struct Metrics {
+pub(crate) struct Metrics {
     registry: Registry,
     responses: IntCounterVec,
     requests: IntCounterVec,

@@ -5,7 +5,7 @@ pub mod audit_chain;
 pub(crate) mod clocks;
 pub(crate) mod history;
 pub mod logging;
-pub mod metrics;
+pub(crate) mod metrics;
 pub(crate) mod spans;
 pub(crate) mod trace;
 pub(crate) mod watch;

@@ -11,7 +11,7 @@ use std::path::Path;
 use bytes::Bytes;
 
 /// The entry document of the web UI. The HTTP server decides which URLs lead to it.
-pub const DOCUMENT: &str = "index.html";
+pub(crate) const DOCUMENT: &str = "index.html";
 
 /// The placeholder shown until the web UI is built. It reloads itself.
 const NOT_YET: &str = "<!doctype html>\n<html lang=\"en\">\n<meta charset=\"utf-8\">\n<meta name=\"color-scheme\" content=\"light dark\">\n\
@@ -56,20 +56,20 @@ pub struct EmbeddedFile {
 #[derive(Debug, Clone)]
 pub struct Asset {
     /// Value of the `Content-Type` header.
-    pub content_type: &'static str,
+    pub(crate) content_type: &'static str,
     /// Value of the `ETag` header, with its quotes. It is weak (RFC 9110, section 8.8.1) because both encodings share
     /// it. The response must include `Vary: Accept-Encoding`.
-    pub etag: String,
+    pub(crate) etag: String,
     /// The uncompressed bytes, for clients that do not accept Brotli. Browsers request Brotli only over TLS or from
     /// localhost.
     pub raw: Bytes,
     /// The bytes compressed with Brotli (RFC 7932); `None` if compression saves nothing.
-    pub brotli: Option<Bytes>,
+    pub(crate) brotli: Option<Bytes>,
 }
 
 /// Value of the document's `Content-Security-Policy` header: same-origin resources only, no inline scripts and no
 /// framing.
-pub const CONTENT_SECURITY_POLICY: &str = "default-src 'none'; script-src 'self' 'wasm-unsafe-eval'; \
+pub(crate) const CONTENT_SECURITY_POLICY: &str = "default-src 'none'; script-src 'self' 'wasm-unsafe-eval'; \
     worker-src 'self'; connect-src 'self'; style-src 'self' 'unsafe-inline'; img-src 'self' data:; font-src 'self'; \
     base-uri 'none'; form-action 'none'; frame-ancestors 'none'";
 

@@ -15,7 +15,7 @@ use super::secret::Proof;
 /// The protocol version of this binary. A peer with another version is rejected, with an error that names both.
 pub(super) const PROTOCOL: u16 = 2;
 /// The name of the protocol in an `Upgrade` header.
-pub const UPGRADE: &str = "quorate/1";
+pub(crate) const UPGRADE: &str = "quorate/1";
 /// The header with the first and last cluster version that a side supports. Releases that predate cluster versions omit
 /// it.
 pub(super) const VERSIONS_HEADER: HeaderName = HeaderName::from_static("quorate-speaks");
@@ -30,13 +30,13 @@ const CLUSTER: HeaderName = HeaderName::from_static("quorate-peer-cluster");
 const COMPRESSION: HeaderName = HeaderName::from_static("quorate-compression");
 const LZ4: &str = "lz4";
 /// The HTTP path at which peer connections are upgraded.
-pub const PATH: &str = "/internal/peer";
+pub(crate) const PATH: &str = "/internal/peer";
 /// The maximum size of a handshake frame, in bytes.
 pub(super) const HELLO_BYTES_MAX: u32 = 4_096;
 
 /// A class of traffic with its own connection, so that bulk data cannot delay a probe.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub enum Lane {
+pub(crate) enum Lane {
     /// Membership and layout messages.
     Membership,
     /// Objects.

@@ -65,11 +65,11 @@ fn counterproof(keys: &[Key], proofs: &[Proof], hello: &[u8], challenge: &[u8]) 
 
 /// A handle that closes a connection if one of its messages turns out to be malformed when another thread decodes it.
 #[derive(Clone, Debug)]
-pub struct Objection(mpsc::Sender<String>);
+pub(crate) struct Objection(mpsc::Sender<String>);
 
 impl Objection {
     /// Closes the connection, and counts the message as malformed.
-    pub fn raise(&self, reason: &impl ToString) {
+    pub(crate) fn raise(&self, reason: &impl ToString) {
         // Fails only if the connection is already closed or closing.
         let _ = self.0.try_send(reason.to_string());
     }

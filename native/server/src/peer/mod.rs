@@ -24,26 +24,25 @@ use std::time::Duration;
 use bytes::Bytes;
 use callers::Callers;
 use credentials::Credentials;
+use handshake::Offer;
 #[cfg(any(test, fuzzing))]
 pub(crate) use handshake::read_any as read_first_frame;
-use handshake::{Acking, Offer};
 use hyper::HeaderMap;
 use link::{Link, Parcel, Unsent};
 use quorate_core::cluster_version::ClusterVersion;
 use quorate_core::id::{Address, ClusterId, ClusterName, NodeId};
 use quorate_storage::locked;
 use socket2::{SockRef, TcpKeepalive};
-use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpStream;
 use tokio::sync::watch;
 
 use crate::config::PeerCompression;
 use crate::security::tls::TlsClient;
 use crate::security::tokens::Tokens;
-pub use handshake::{Lane, PATH, UPGRADE};
-pub use inbound::Objection;
-pub use secret::{Secret, SecretError};
-pub use upgrade::upgrade;
+pub(crate) use handshake::{Lane, PATH, UPGRADE};
+pub(crate) use inbound::Objection;
+pub(crate) use secret::{Secret, SecretError};
+pub(crate) use upgrade::upgrade;
 
 /// The maximum number of outbound links, including idle ones.
 const LINKS_MAX: usize = 4_096;
@@ -52,23 +51,23 @@ const WARNINGS_MAX: usize = 1_024;
 
 /// The identity and credentials that this node presents to its peers.
 #[derive(Clone, Debug)]
-pub struct PeerIdentity {
+pub(crate) struct PeerIdentity {
     /// The node's name.
-    pub node: NodeId,
+    pub(crate) node: NodeId,
     /// The name of its cluster.
-    pub cluster: ClusterName,
+    pub(crate) cluster: ClusterName,
     /// Its advertised address.
-    pub address: Address,
+    pub(crate) address: Address,
     /// A random id of this process, new at each start.
-    pub instance: u64,
+    pub(crate) instance: u64,
     /// The cluster secret, if one is required.
-    pub secret: Option<Secret>,
+    pub(crate) secret: Option<Secret>,
     /// The TLS client for outbound connections, if TLS is enabled.
-    pub tls: Option<TlsClient>,
+    pub(crate) tls: Option<TlsClient>,
 }
 
 /// A handler for inbound messages and peer events.
-pub trait Receive: Send + Sync + 'static {
+pub(crate) trait Receive: Send + Sync + 'static {
     /// Handles messages that arrived together, in order, and waits for capacity if necessary. Returning an error closes
     /// their connection, as does raising `objection` later.
     fn receive(
@@ -93,19 +92,19 @@ pub trait Receive: Send + Sync + 'static {
 
 /// Message counters since the process started.
 #[derive(Debug, Default)]
-pub struct PeerCounters {
+pub(crate) struct PeerCounters {
     /// Written to a connection.
-    pub sent: AtomicU64,
+    pub(crate) sent: AtomicU64,
     /// Dropped for lack of a connection or of queue capacity.
-    pub dropped: AtomicU64,
+    pub(crate) dropped: AtomicU64,
     /// Read from a connection.
-    pub received: AtomicU64,
+    pub(crate) received: AtomicU64,
     /// Received, but could not be decoded.
-    pub malformed: AtomicU64,
+    pub(crate) malformed: AtomicU64,
 }
 
 /// The connections of one node.
-pub struct Peers<R>(Arc<Shared<R>>);
+pub(crate) struct Peers<R>(Arc<Shared<R>>);
 
 impl<R> Clone for Peers<R> {
     fn clone(&self) -> Self {
@@ -140,13 +139,8 @@ struct Shared<R> {
 
 impl<R: Receive> Peers<R> {
     /// Creates a transport without connections. Must be called inside the tokio runtime that will run them.
-    pub fn new(identity: PeerIdentity, receiver: R) -> Self {
-        Self::with_tokens(identity, receiver, None)
-    }
-
-    /// Like [`Self::new`], for a node that requires client tokens. Without a secret or TLS, peers authenticate with
-    /// those tokens.
-    pub(crate) fn with_tokens(identity: PeerIdentity, receiver: R, tokens: Option<Arc<Tokens>>) -> Self {
+    /// Without a secret or TLS, peers authenticate with the client `tokens`, if the node requires any.
+    pub(crate) fn new(identity: PeerIdentity, receiver: R, tokens: Option<Arc<Tokens>>) -> Self {
         let tokens = tokens.filter(|_| identity.secret.is_none() && identity.tls.is_none());
         Self(Arc::new(Shared {
             credentials: Credentials::new(tokens),
@@ -165,7 +159,7 @@ impl<R: Receive> Peers<R> {
     }
 
     /// Sets the address of a node.
-    pub fn set_address(&self, node: NodeId, address: Address) {
+    pub(crate) fn set_address(&self, node: NodeId, address: Address) {
         locked(&self.0.book).insert(node, address);
     }
 
@@ -183,7 +177,7 @@ impl<R: Receive> Peers<R> {
     }
 
     /// Sets the cluster version that peers must support.
-    pub fn set_needed(&self, cluster_version: ClusterVersion) {
+    pub(crate) fn set_needed(&self, cluster_version: ClusterVersion) {
         self.0.needed.store(cluster_version.number(), Ordering::Relaxed);
     }
 
@@ -198,7 +192,7 @@ impl<R: Receive> Peers<R> {
     }
 
     /// Sends a batch of messages to a member. Drops them if its address is unknown or the queue is full.
-    pub fn send(&self, to: &NodeId, lane: Lane, frames: Vec<Bytes>) {
+    pub(crate) fn send(&self, to: &NodeId, lane: Lane, frames: Vec<Bytes>) {
         let address = locked(&self.0.book).get(to).cloned();
         match address {
             Some(address) => self.0.send(Some(to), address, lane, frames),
@@ -207,28 +201,16 @@ impl<R: Receive> Peers<R> {
     }
 
     /// Sends a message to whichever node listens at `address`.
-    pub fn contact(&self, address: Address, frame: Bytes) {
+    pub(crate) fn contact(&self, address: Address, frame: Bytes) {
         self.0.send(None, address, Lane::Membership, vec![frame]);
     }
 
     /// Waits until all messages queued for connected peers have been written.
-    pub async fn flushed(&self) {
+    pub(crate) async fn flushed(&self) {
         let links: Vec<Link> = locked(&self.0.links).values().cloned().collect();
         for link in links {
             link.flushed().await;
         }
-    }
-
-    /// Serves an inbound connection until it closes. Sends no acknowledgements.
-    pub async fn serve(&self, stream: impl AsyncRead + AsyncWrite + Unpin, max_cluster_version: ClusterVersion) {
-        let offer = Offer {
-            max_cluster_version,
-            acking: Acking::Never,
-            cluster: None,
-            authenticates: false,
-            accepts_lz4: false,
-        };
-        self.0.clone().serve(stream, offer).await;
     }
 
     /// Returns true if a node has an open connection to this one.
@@ -243,7 +225,7 @@ impl<R: Receive> Peers<R> {
 
     /// Returns the message counters.
     #[must_use]
-    pub fn counters(&self) -> &PeerCounters {
+    pub(crate) fn counters(&self) -> &PeerCounters {
         &self.0.counters
     }
 }

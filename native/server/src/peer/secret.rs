@@ -50,7 +50,7 @@ pub enum SecretError {
 
 /// The cluster secret, kept in sync with its file. Clones share their state.
 #[derive(Clone)]
-pub struct Secret(Arc<Current>);
+pub(crate) struct Secret(Arc<Current>);
 
 struct Current {
     path: PathBuf,
@@ -94,7 +94,7 @@ pub(super) type Proof = [u8; 32];
 impl Secret {
     /// Reads the secret from a file, and reloads it on every change until the result is dropped. Must be called inside
     /// a tokio runtime.
-    pub fn watch(path: PathBuf) -> Result<Self, SecretError> {
+    pub(crate) fn watch(path: PathBuf) -> Result<Self, SecretError> {
         let secret = Self::of(read(&path)?, path);
         tokio::spawn(reload::follow(Arc::downgrade(&secret.0)));
         Ok(secret)

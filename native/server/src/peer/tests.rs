@@ -11,7 +11,7 @@ use tokio::net::TcpListener;
 use tokio::sync::mpsc;
 use tokio::time::timeout;
 
-use super::handshake::Hello;
+use super::handshake::{Acking, Hello, Offer};
 use super::*;
 
 /// A receiver that forwards every message. It treats `bad` as malformed, and blocks the connection on `stuck`.
@@ -73,7 +73,7 @@ impl TestNode {
     async fn with_tokens(name: &str, lines: &str, needed: ClusterVersion) -> Self {
         let file = tempfile::NamedTempFile::new().expect("a file");
         std::fs::write(&file, lines).expect("writes");
-        let tokens = (!lines.is_empty()).then(|| Tokens::watch(file.path().into()).expect("good"));
+        let tokens = (!lines.is_empty()).then(|| Tokens::watch(file.path().into(), None).expect("good"));
         let node = Self::with_credentials(name, "c", None, tokens).await;
         node.peers.set_needed(needed);
         node
@@ -103,7 +103,7 @@ impl TestNode {
         let (messages_in, messages) = mpsc::channel(1_000);
         let (refusals_in, refusals) = mpsc::channel(1_000);
         let collector = Collector { messages: messages_in, refusals: refusals_in, reported: Mutex::default() };
-        let peers = Peers::with_tokens(identity, collector, tokens);
+        let peers = Peers::new(identity, collector, tokens);
         let acceptor = peers.clone();
         let accept = async move |mut request: Request| {
             upgrade(&acceptor, &mut request, ()).unwrap_or_else(|| StatusCode::UPGRADE_REQUIRED.into_response())
@@ -355,11 +355,16 @@ async fn a_node_with_tokens_admits_only_members_and_holders_of_an_admin_token() 
     }
 }
 
+/// Returns what a peer offers that wants no acknowledgements.
+const fn offer(max_cluster_version: ClusterVersion) -> Offer {
+    Offer { max_cluster_version, acking: Acking::Never, cluster: None, authenticates: false, accepts_lz4: false }
+}
+
 /// Opens a connection as a release that cannot authenticate; returns true if it is admitted.
 async fn admits_older_release(node: &TestNode, name: &str, address: &str) -> bool {
     let hello = Hello::example(name, 1, address);
     let ((mut near, far), peers) = (tokio::io::duplex(65_536), node.peers.clone());
-    tokio::spawn(async move { peers.serve(far, ClusterVersion::STRONG_BOUNDS).await });
+    tokio::spawn(async move { peers.0.serve(far, offer(ClusterVersion::STRONG_BOUNDS)).await });
     frame::write(&mut near, &handshake::encode(&hello)).await.expect("writes");
     let verdict = frame::read(&mut near, 4_096).await.expect("reads").expect("a verdict");
     matches!(handshake::decode(&verdict), Ok(handshake::Verdict::Welcome { .. }))
@@ -399,7 +404,7 @@ async fn a_replayed_proof_is_rejected() {
     for is_replay in [false, true] {
         let (mut near, far) = tokio::io::duplex(65_536);
         let peers = node.peers.clone();
-        tokio::spawn(async move { peers.serve(far, ClusterVersion::NEWEST).await });
+        tokio::spawn(async move { peers.0.serve(far, offer(ClusterVersion::NEWEST)).await });
         frame::write(&mut near, &hello).await.expect("writes");
         let challenge = frame::read(&mut near, 4_096).await.expect("reads").expect("a challenge");
         let proof = *proven.get_or_insert_with(|| secret.proof(secret::Side::Opener, &hello, &challenge));

@@ -10,7 +10,7 @@ use super::{Peers, Receive, handshake};
 
 /// Handles a request to [`handshake::PATH`]. Returns a 101 response and hands the connection to `peers`, or `None` if
 /// the request is not a peer upgrade. `permit` is held until the connection closes.
-pub fn upgrade<R: Receive>(
+pub(crate) fn upgrade<R: Receive>(
     peers: &Peers<R>,
     request: &mut Request<Body>,
     permit: impl Send + 'static,

@@ -22,6 +22,7 @@ pub trait Reload: Send + Sync + 'static {
 pub struct Reloads(Arc<Mutex<Vec<Arc<dyn Reload>>>>);
 
 impl Reloads {
+    /// Adds something to reload.
     pub fn add(&self, read: Arc<dyn Reload>) {
         self.0.lock().unwrap_or_else(PoisonError::into_inner).push(read);
     }

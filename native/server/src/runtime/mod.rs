@@ -119,19 +119,19 @@ pub enum RuntimeError {
 /// A state machine's thread did not respond in time.
 #[derive(Debug, thiserror::Error)]
 #[error("a thread of this node has not responded for {} s", INSPECTION_TIMEOUT.as_secs())]
-pub struct NoResponse;
+pub(crate) struct NoResponse;
 
 /// A user event that this node has received.
 #[derive(Clone, Debug)]
-pub struct ReceivedEvent {
+pub(crate) struct ReceivedEvent {
     /// The event.
-    pub event: Arc<UserEvent>,
+    pub(crate) event: Arc<UserEvent>,
     /// True if the event arrived through a state sync with another node, and may therefore be old.
-    pub is_late: bool,
+    pub(crate) is_late: bool,
 }
 
 /// A running node.
-pub struct Runtime {
+pub(crate) struct Runtime {
     pub(crate) cluster_ids: cluster_ids::ClusterIds,
     pub(crate) replication: replication::SharedReplication,
     pub(crate) tracer: Option<Tracer>,
@@ -187,7 +187,7 @@ impl Runtime {
         let instance = identity.instance;
         let event_sink = EventSink { metrics: metrics.clone(), watch: watch.clone() };
         let inbox = Inbox::new(control.clone(), shards.clone(), strong.clone(), watch.clone(), clock);
-        let peers = Peers::with_tokens(identity, inbox, tokens);
+        let peers = Peers::new(identity, inbox, tokens);
         peers.set_compression(settings.peer_compression);
         let mut pulses = Vec::new();
         for (index, (shard, inputs)) in loaded.shards.into_iter().zip(shard_inputs).enumerate() {
@@ -236,11 +236,6 @@ impl Runtime {
             node_id: settings.node_id.clone(),
             _interval: interval,
         }))
-    }
-
-    /// Executes a client request.
-    pub async fn request(&self, request: Request) -> Reply {
-        self.charged_request(request, Regions::Local, None).await
     }
 
     /// Like [`Self::request`], but charges the values read to `account`. A read that exceeds it fails as overloaded.
@@ -301,7 +296,7 @@ impl Runtime {
     }
 
     /// Reads a page of keys.
-    pub async fn list(&self, request: ListRequest) -> Result<ListPage, ListError> {
+    pub(crate) async fn list(&self, request: ListRequest) -> Result<ListPage, ListError> {
         self.page(request.slice(), |page| ShardInput::List { request, page, recording: spans::current() }).await
     }
 
@@ -317,7 +312,7 @@ impl Runtime {
     }
 
     /// Executes a request for strong keys. Returns `None` if this node is stopping.
-    pub async fn strong(&self, request: StrongRequest) -> Option<StrongReply> {
+    pub(crate) async fn strong(&self, request: StrongRequest) -> Option<StrongReply> {
         let (reply, receiver) = oneshot::channel();
         // A queued write may be applied even if the state machine stops before it replies.
         let unknown = request.query.writes().then_some(Err(StrongError::NoMajority { write: true }));
@@ -338,7 +333,7 @@ impl Runtime {
     ///
     /// # Errors
     /// [`NoResponse`] if the thread hangs.
-    pub async fn strong_status(&self) -> Result<StrongStatus, NoResponse> {
+    pub(crate) async fn strong_status(&self) -> Result<StrongStatus, NoResponse> {
         inspect(&self.strong, StrongInput::Inspect, Strong::status).await
     }
 
@@ -355,24 +350,24 @@ impl Runtime {
     ///
     /// # Errors
     /// [`NoResponse`] if the thread hangs.
-    pub async fn raft_member(&self, from: Option<Index>) -> Result<Option<RaftMemberView>, NoResponse> {
+    pub(crate) async fn raft_member(&self, from: Option<Index>) -> Result<Option<RaftMemberView>, NoResponse> {
         inspect(&self.strong, StrongInput::Inspect, move |strong| strong.member_view(from)).await
     }
 
     /// Transfers Raft leadership if this node is the leader. Returns once another node can lead, or after a timeout.
-    pub async fn transfer_leadership(&self) {
+    pub(crate) async fn transfer_leadership(&self) {
         let _ = timeout(LEADERSHIP_TRANSFER_TIMEOUT, call(&self.strong, |notify| StrongInput::Stop { notify })).await;
     }
 
     /// Adds the node at `address` to the cluster, and returns its name once it is a member.
-    pub async fn introduce(&self, address: Address) -> Result<NodeId, JoinError> {
+    pub(crate) async fn introduce(&self, address: Address) -> Result<NodeId, JoinError> {
         let decided = call(&self.control, |outcome| ControlInput::Introduce { address, outcome }).await;
         decided.unwrap_or(Err(JoinError::NotNow("this node is stopping")))
     }
 
     /// Proposes a layout change to the owners, and returns the layout that satisfies it.
     /// Returns `None` if this node is stopping.
-    pub async fn request_layout_change(&self, request: LayoutRequest) -> Option<Result<LayoutId, ChangeError>> {
+    pub(crate) async fn request_layout_change(&self, request: LayoutRequest) -> Option<Result<LayoutId, ChangeError>> {
         call(&self.control, |outcome| ControlInput::LayoutRequest { request, outcome }).await
     }
 
@@ -383,17 +378,21 @@ impl Runtime {
 
     /// Makes this node leave the cluster permanently. Returns once it starts to leave; [`Self::left`] waits for
     /// completion. Returns `None` if this node is stopping.
-    pub async fn leave(&self) -> Option<Result<LayoutId, ChangeError>> {
+    pub(crate) async fn leave(&self) -> Option<Result<LayoutId, ChangeError>> {
         call(&self.control, |outcome| ControlInput::Leave { outcome }).await
     }
 
     /// Broadcasts a user event, and returns its timestamp. Returns `None` if this node is stopping.
-    pub async fn fire(&self, name: EventName, payload: Bytes) -> Option<Result<EventTimestamp, BroadcastSendError>> {
+    pub(crate) async fn fire(
+        &self,
+        name: EventName,
+        payload: Bytes,
+    ) -> Option<Result<EventTimestamp, BroadcastSendError>> {
         call(&self.control, |outcome| ControlInput::Fire { name, payload, outcome }).await
     }
 
     /// Sends a query to members, and waits for their responses. Returns `None` if this node is stopping.
-    pub async fn send_query(&self, request: QueryRequest) -> Option<Result<QueryResult, BroadcastSendError>> {
+    pub(crate) async fn send_query(&self, request: QueryRequest) -> Option<Result<QueryResult, BroadcastSendError>> {
         call(&self.control, |outcome| ControlInput::Query { request, outcome }).await
     }
 
@@ -402,7 +401,7 @@ impl Runtime {
     ///
     /// # Errors
     /// [`NoResponse`] if the control plane's thread hangs.
-    pub async fn listen(&self) -> Result<(Vec<Arc<UserEvent>>, broadcast::Receiver<ReceivedEvent>), NoResponse> {
+    pub(crate) async fn listen(&self) -> Result<(Vec<Arc<UserEvent>>, broadcast::Receiver<ReceivedEvent>), NoResponse> {
         let events = self.events.clone();
         // Runs on the thread that receives events, so none is missed between the two calls.
         self.node(move |node| (node.events().cloned().map(Arc::new).collect(), events.subscribe())).await
@@ -410,7 +409,7 @@ impl Runtime {
 
     /// Returns the number of event subscribers.
     #[must_use]
-    pub fn listeners(&self) -> usize {
+    pub(crate) fn listeners(&self) -> usize {
         self.events.receiver_count()
     }
 
@@ -445,7 +444,7 @@ impl Runtime {
     }
 
     /// Waits until this process must exit because its node has left the cluster permanently.
-    pub async fn left(&self) {
+    pub(crate) async fn left(&self) {
         self.until_left().await;
         if self.stays_when_left {
             tracing::info!("this node has left its cluster permanently; waiting for the process to be stopped");
@@ -468,7 +467,7 @@ impl Runtime {
     ///
     /// # Errors
     /// [`NoResponse`] if a thread has spent too long in one turn.
-    pub fn check(&self) -> Result<(), NoResponse> {
+    pub(crate) fn check(&self) -> Result<(), NoResponse> {
         let now = self.clock.now();
         let hangs = self.pulses.iter().any(|pulse| pulse.busy(now) > INSPECTION_TIMEOUT);
         if hangs { Err(NoResponse) } else { Ok(()) }
@@ -478,7 +477,7 @@ impl Runtime {
     ///
     /// # Errors
     /// [`NoResponse`] if its thread hangs.
-    pub async fn node<T: Send + 'static>(
+    pub(crate) async fn node<T: Send + 'static>(
         &self,
         inspector: impl FnOnce(&Node<Store>) -> T + Send + 'static,
     ) -> Result<T, NoResponse> {
@@ -489,7 +488,7 @@ impl Runtime {
     ///
     /// # Errors
     /// [`NoResponse`] if a thread hangs.
-    pub async fn shards<T: Send + 'static>(
+    pub(crate) async fn shards<T: Send + 'static>(
         &self,
         inspector: impl Fn(&Shard<Store>) -> T + Clone + Send + 'static,
     ) -> Result<Vec<T>, NoResponse> {
@@ -509,7 +508,7 @@ impl Runtime {
     ///
     /// # Errors
     /// [`StorageError`] when the last writes could not be made durable; none of them was acknowledged.
-    pub async fn stop(&self) -> Result<(), StorageError> {
+    pub(crate) async fn stop(&self) -> Result<(), StorageError> {
         // A hung control plane must not block the exit.
         let _ = timeout(SHUTDOWN_TIMEOUT, call(&self.control, |notify| ControlInput::Stop { notify })).await;
         // Idle shards prove nothing: a request that a peer sent before the announcement may still be on its way.
@@ -523,7 +522,7 @@ impl Runtime {
 
     /// Accepts a peer connection. Returns `None` if the request is not a peer upgrade. `permit` is held until the
     /// connection closes.
-    pub fn accept_peer(&self, request: &mut HttpRequest<Body>, permit: impl Send + 'static) -> Option<Response> {
+    pub(crate) fn accept_peer(&self, request: &mut HttpRequest<Body>, permit: impl Send + 'static) -> Option<Response> {
         peer::upgrade(&self.peers, request, permit)
     }
 
@@ -534,19 +533,19 @@ impl Runtime {
 
     /// Returns this node's store.
     #[must_use]
-    pub const fn store(&self) -> &Store {
+    pub(crate) const fn store(&self) -> &Store {
         &self.store
     }
 
     /// Returns the time since the node started.
     #[must_use]
-    pub fn uptime(&self) -> Duration {
+    pub(crate) fn uptime(&self) -> Duration {
         self.clock.now().since(Time::ZERO)
     }
 
     /// Converts a time on the core's clock to wall-clock time.
     #[must_use]
-    pub fn time_of_day(&self, at: Time) -> SystemTime {
+    pub(crate) fn time_of_day(&self, at: Time) -> SystemTime {
         self.clock.time_of_day(at)
     }
 
@@ -560,7 +559,7 @@ impl Runtime {
 
     /// Returns the numbers of sent, dropped, received and malformed messages since the start.
     #[must_use]
-    pub fn message_counts(&self) -> [u64; 4] {
+    pub(crate) fn message_counts(&self) -> [u64; 4] {
         let counters = self.peers.counters();
         [&counters.sent, &counters.dropped, &counters.received, &counters.malformed]
             .map(|counter| counter.load(Ordering::Relaxed))

@@ -187,7 +187,7 @@ impl Reload for Current {
 
 /// A node's TLS configuration. It is reloaded when its files change, and applies to new connections.
 #[derive(Clone)]
-pub struct Tls(Arc<Current>);
+pub(crate) struct Tls(Arc<Current>);
 
 impl fmt::Debug for Tls {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -223,13 +223,9 @@ pub(crate) struct Accepted {
 
 impl Tls {
     /// Loads the files, and reloads them on change until the result is dropped. An invalid change is logged, and the
-    /// previous configuration stays in effect. Must be called inside a tokio runtime.
-    pub fn watch(files: TlsFiles) -> Result<Self, TlsError> {
-        Self::watch_as(files, None)
-    }
-
-    /// Like [`Self::watch`], but also verifies that certificates cover the advertised address.
-    pub(crate) fn watch_as(files: TlsFiles, advertise: Option<&Address>) -> Result<Self, TlsError> {
+    /// previous configuration stays in effect. Must be called inside a tokio runtime. Certificates must cover the
+    /// advertised address.
+    pub(crate) fn watch(files: TlsFiles, advertise: Option<&Address>) -> Result<Self, TlsError> {
         let advertised = advertise.and_then(|address| Origin::of(true, address)).map(|origin| origin.host);
         let contents = files.contents();
         let (acceptor, connector, faults) = files.load(advertised.as_deref())?;
@@ -251,7 +247,7 @@ impl Tls {
 
     /// Returns the configuration for connections to peers; `None` for a standalone node.
     #[must_use]
-    pub fn client(&self) -> Option<TlsClient> {
+    pub(crate) fn client(&self) -> Option<TlsClient> {
         self.0.client.clone()
     }
 

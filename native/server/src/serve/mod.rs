@@ -147,7 +147,7 @@ fn watch_tokens(settings: &Settings, reloads: &Reloads) -> Result<Option<Arc<Tok
     let Some(path) = settings.tokens_file.clone() else { return Ok(None) };
     let jwt = settings.integrations.jwt.clone().map(Jwt::watch).transpose().map_err(ServeError::Integration)?;
     jwt.iter().for_each(|jwt| reloads.add(jwt.clone()));
-    let tokens = Tokens::watch_with(path, jwt)?;
+    let tokens = Tokens::watch(path, jwt)?;
     reloads.add(tokens.clone());
     Ok(Some(tokens))
 }
@@ -200,7 +200,7 @@ pub async fn serve(
     let supervisor = Arc::new(Supervisor::of_environment());
     let tokens = watch_tokens(&settings, reloads)?;
     let secret = settings.peer_secret_file.clone().map(Secret::watch).transpose()?;
-    let tls = settings.tls.clone().map(|files| Tls::watch_as(files, Some(&settings.advertise))).transpose()?;
+    let tls = settings.tls.clone().map(|files| Tls::watch(files, Some(&settings.advertise))).transpose()?;
     secret.iter().for_each(|secret| reloads.add(secret.reader()));
     tls.iter().for_each(|tls| reloads.add(tls.reader()));
     let audit = open_audit_log(&settings, reloads)?;

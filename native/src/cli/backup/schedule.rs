@@ -31,7 +31,7 @@ const METRICS: &str = "quorate-backup.prom";
 
 /// The schedule of `quorate backup`.
 #[derive(Args, Clone, Copy, Debug)]
-pub struct Schedule {
+pub(crate) struct Schedule {
     /// Treat FILE as a directory, and write a backup to it now and at this interval, until SIGINT or SIGTERM
     #[arg(long, value_name = "DURATION", conflicts_with = "verify", value_parser = parse_interval)]
     pub(crate) every: Option<Duration>,

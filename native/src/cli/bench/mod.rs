@@ -53,7 +53,7 @@ const ZIPFIAN_MAX: f64 = 10.0;
 
 /// The arguments of `quorate bench`.
 #[derive(Args, Clone, Debug)]
-pub struct BenchArguments {
+pub(crate) struct BenchArguments {
     /// Number of connections, spread over the endpoints; each has one request in flight
     #[arg(long, value_name = "N", default_value_t = 64, value_parser = value_parser!(u32).range(1..=10_000))]
     connections: u32,
@@ -130,7 +130,7 @@ fn parse_value_size(text: &str) -> Result<usize, String> {
 
 /// An error that prevents a benchmark result.
 #[derive(Debug, thiserror::Error)]
-pub enum BenchError {
+pub(crate) enum BenchError {
     /// Preloading failed.
     #[error("cannot preload {key}: {reason}")]
     Prepare {
@@ -154,7 +154,7 @@ pub enum BenchError {
 }
 
 /// Preloads the keys, runs the benchmark and prints the report.
-pub async fn run(arguments: &BenchArguments, out: &mut impl Write) -> Result<(), BenchError> {
+pub(crate) async fn run(arguments: &BenchArguments, out: &mut impl Write) -> Result<(), BenchError> {
     let client = &arguments.client;
     let tls = client.tls().map_err(|error| match error {
         ClientError::Tls(error) => BenchError::Tls(error),

@@ -34,7 +34,7 @@ use crate::cli::remote::table;
 /// The commands that send requests to a cluster.
 #[derive(Clone, Debug, Subcommand)]
 #[expect(clippy::large_enum_variant, reason = "a process parses one command")]
-pub enum ClientCommand {
+pub(crate) enum ClientCommand {
     /// Read a key: a plain value, or a counter, set or map as JSON.
     Get {
         /// The key
@@ -211,7 +211,7 @@ impl ClientCommand {
 }
 
 /// Runs a command, and writes its output to `out`.
-pub async fn run(command: ClientCommand, out: &mut impl io::Write) -> Result<(), ClientError> {
+pub(crate) async fn run(command: ClientCommand, out: &mut impl io::Write) -> Result<(), ClientError> {
     match command {
         ClientCommand::Get { key, raw, r, all_regions, client } => {
             keys::get(&client.in_regions(all_regions), key, raw, r, out).await?;

@@ -14,7 +14,7 @@ use crate::cli::remote::output::show_body;
 
 /// The commands that change a CRDT or a TTL.
 #[derive(Clone, Debug, Subcommand)]
-pub enum CrdtCommand {
+pub(crate) enum CrdtCommand {
     /// Change a counter, which merges concurrent increments.
     #[command(subcommand)]
     Counter(CounterCommand),
@@ -39,7 +39,7 @@ pub enum CrdtCommand {
 
 /// The commands for counters.
 #[derive(Clone, Debug, Subcommand)]
-pub enum CounterCommand {
+pub(crate) enum CounterCommand {
     /// Add to a counter, and print its new value. An absent key counts as 0.
     ///
     /// An increment whose outcome is unknown is not retried, and the exit code is 3: repeating it may count twice.
@@ -55,7 +55,7 @@ pub enum CounterCommand {
 
 /// The commands for sets.
 #[derive(Clone, Debug, Subcommand)]
-pub enum SetCommand {
+pub(crate) enum SetCommand {
     /// Add members to a set, and print the set.
     Add(Names),
     /// Remove members from a set, and print the set.
@@ -64,7 +64,7 @@ pub enum SetCommand {
 
 /// The commands for maps.
 #[derive(Clone, Debug, Subcommand)]
-pub enum MapCommand {
+pub(crate) enum MapCommand {
     /// Set fields of a map, and print the map.
     Set {
         /// The key and the write options.
@@ -80,7 +80,7 @@ pub enum MapCommand {
 
 /// The arguments of every change.
 #[derive(Args, Clone, Debug)]
-pub struct Target {
+pub(crate) struct Target {
     /// The key
     key: String,
     /// Write quorum: the number of replicas that must store the change durably, or all [default: the cluster's]
@@ -92,7 +92,7 @@ pub struct Target {
 
 /// The arguments of every change to a value.
 #[derive(Args, Clone, Debug)]
-pub struct Edit {
+pub(crate) struct Edit {
     #[command(flatten)]
     target: Target,
     /// Also set the key's TTL, in whole seconds, for example 30m [default: keep the TTL]
@@ -102,7 +102,7 @@ pub struct Edit {
 
 /// The arguments of a change that names members or fields.
 #[derive(Args, Clone, Debug)]
-pub struct Names {
+pub(crate) struct Names {
     #[command(flatten)]
     edit: Edit,
     /// The members or fields

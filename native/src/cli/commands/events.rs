@@ -25,7 +25,7 @@ const RECONNECT_PAUSE: Duration = Duration::from_millis(100);
 
 /// The arguments of `quorate events`.
 #[derive(Args, Clone, Debug)]
-pub struct EventsArguments {
+pub(crate) struct EventsArguments {
     /// Only events with this name, for example quorate.member
     #[arg(long)]
     name: Option<String>,

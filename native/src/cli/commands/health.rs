@@ -21,7 +21,7 @@ const READ: &str = "quorate-health?timeout_ms=3000";
 
 /// The arguments of `quorate health`.
 #[derive(Args, Clone, Debug)]
-pub struct HealthArguments {
+pub(crate) struct HealthArguments {
     /// Check only the eventual keys, not the strong keys
     #[arg(long)]
     eventual: bool,

@@ -17,4 +17,4 @@ mod status;
 mod strong_keys;
 mod upgrade;
 
-pub use command::{ClientCommand, run};
+pub(crate) use command::{ClientCommand, run};

@@ -30,7 +30,7 @@ const REPLANS_MAX: u32 = 5;
 /// The commands that show or change ownership.
 #[derive(Clone, Debug, Subcommand)]
 #[expect(clippy::large_enum_variant, reason = "a process parses one command")]
-pub enum OwnershipCommand {
+pub(crate) enum OwnershipCommand {
     /// Show and change the layout, which assigns keys to nodes.
     #[command(subcommand)]
     Layout(LayoutCommand),
@@ -71,7 +71,7 @@ pub enum OwnershipCommand {
 
 /// The subcommands of `quorate layout`.
 #[derive(Clone, Debug, Subcommand)]
-pub enum LayoutCommand {
+pub(crate) enum LayoutCommand {
     /// Show the owners and the progress of rebalancing.
     Show {
         /// Connection options.
@@ -119,7 +119,7 @@ pub enum LayoutCommand {
 
 /// The confirmation and connection options of a change.
 #[derive(Args, Clone, Debug)]
-pub struct ChangeMode {
+pub(crate) struct ChangeMode {
     /// Do not ask for confirmation; required without a terminal
     #[arg(long, short)]
     pub(super) yes: bool,
@@ -131,7 +131,7 @@ pub struct ChangeMode {
 /// Changes to the layout.
 #[derive(Args, Clone, Debug, Default)]
 #[group(required = true, multiple = true)]
-pub struct ChangeArguments {
+pub(crate) struct ChangeArguments {
     /// Remove a node; repeatable
     #[arg(long, value_name = "NODE,..", value_delimiter = ',')]
     remove: Vec<NodeId>,

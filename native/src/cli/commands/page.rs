@@ -13,7 +13,7 @@ const DASHBOARD: &str = "dashboard";
 
 /// An error while exporting the playground.
 #[derive(Debug, thiserror::Error)]
-pub enum ExportError {
+pub(crate) enum ExportError {
     /// This binary does not include the web UI.
     #[error("this binary does not include the web UI: {remedy}")]
     NoPage {

@@ -36,7 +36,7 @@ const RETRY_INTERVAL: Duration = Duration::from_millis(200);
 
 /// The arguments of `quorate record`.
 #[derive(Args, Clone, Debug)]
-pub struct RecordArguments {
+pub(crate) struct RecordArguments {
     /// The file to write; open it in the playground
     #[arg(long, value_name = "FILE", required_unless_present = "check")]
     out: Option<PathBuf>,

@@ -27,7 +27,7 @@ use crate::cli::remote::table;
 
 /// The subcommands of `quorate strong`.
 #[derive(Clone, Debug, Subcommand)]
-pub enum StrongCommand {
+pub(crate) enum StrongCommand {
     /// Read a strong key.
     Get {
         /// The key
@@ -149,7 +149,7 @@ pub enum StrongCommand {
 /// The precondition of a conditional write.
 #[derive(Args, Clone, Copy, Debug)]
 #[group(multiple = false)]
-pub struct ExpectedArguments {
+pub(crate) struct ExpectedArguments {
     /// Compare-and-swap: write only if the key was last modified at this revision; 0 means that it does not exist
     #[arg(long, value_name = "REVISION")]
     if_revision: Option<u64>,

@@ -15,7 +15,7 @@ use crate::cli::remote::table;
 
 /// The subcommands of `quorate upgrade`.
 #[derive(Clone, Debug, Subcommand)]
-pub enum UpgradeCommand {
+pub(crate) enum UpgradeCommand {
     /// Show the cluster version, and the nodes that still run an older release.
     Status {
         /// Connection options.

@@ -28,7 +28,7 @@ const REGIONS: [&str; 3] = ["eu", "us", "asia"];
 
 /// The arguments of `quorate demo`.
 #[derive(Args, Clone, Debug)]
-pub struct DemoArguments {
+pub(crate) struct DemoArguments {
     /// Initial number of nodes in each region [default: 5, or 3 with several regions]
     #[arg(long, value_parser = value_parser!(u16).range(3..=20))]
     nodes: Option<u16>,
@@ -60,7 +60,7 @@ impl DemoArguments {
 
 /// An error that aborts the demo.
 #[derive(Debug, thiserror::Error)]
-pub enum DemoError {
+pub(crate) enum DemoError {
     /// Another process is listening on the port.
     #[error("port {0} is in use: stop the process that uses it, or choose another first port with --port")]
     PortInUse(u16),
@@ -100,7 +100,7 @@ pub enum DemoError {
 }
 
 /// Runs the demo, then stops all the nodes that it started.
-pub async fn run(arguments: &DemoArguments, out: &mut impl Write) -> Result<ExitCode, DemoError> {
+pub(crate) async fn run(arguments: &DemoArguments, out: &mut impl Write) -> Result<ExitCode, DemoError> {
     let (mut interrupt, mut terminate) = (signal(SignalKind::interrupt())?, signal(SignalKind::terminate())?);
     // Sent when the terminal is closed.
     let mut hangup = signal(SignalKind::hangup())?;

@@ -61,7 +61,7 @@ impl Load {
     }
 
     /// Writes `keys` keys as fast as `clients` clients can. Returns the acknowledged writes and the statistics.
-    pub async fn fill(name: &str, endpoints: Vec<Endpoint>, clients: u32, keys: u64) -> (Written, Statistics) {
+    pub(crate) async fn fill(name: &str, endpoints: Vec<Endpoint>, clients: u32, keys: u64) -> (Written, Statistics) {
         let load = Self::begin(name, endpoints, Pace { clients, pause: Duration::ZERO }, keys);
         load.join().await
     }
@@ -90,7 +90,7 @@ impl Load {
 
     /// Returns the statistics since the last call, and resets them.
     #[must_use]
-    pub fn take_statistics(&self) -> Statistics {
+    pub(crate) fn take_statistics(&self) -> Statistics {
         std::mem::take(&mut *lock(&self.shared.statistics))
     }
 

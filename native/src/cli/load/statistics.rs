@@ -9,21 +9,21 @@ const RETRY_BUDGET: Duration = Duration::from_secs(1);
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Statistics {
     /// Acknowledged writes.
-    pub writes: u64,
+    pub(crate) writes: u64,
     /// Successful reads of acknowledged writes.
-    pub reads: u64,
+    pub(crate) reads: u64,
     /// Writes and reads that succeeded only after a retry.
     pub retried: u64,
     /// Retried requests that did not succeed within one second of their first failure.
-    pub late: u64,
+    pub(crate) late: u64,
     /// Abandoned requests.
-    pub given_up: u64,
+    pub(crate) given_up: u64,
     /// Reads that did not return the acknowledged write.
     pub missed: u64,
     /// The maximum latency of a request, including retries.
-    pub slowest: Duration,
+    pub(crate) slowest: Duration,
     /// The cause of the first request that was late, was abandoned or missed its write.
-    pub first_reason: Option<String>,
+    pub(crate) first_reason: Option<String>,
 }
 
 /// The outcome of one write or read.
@@ -56,7 +56,8 @@ pub(super) struct Failed {
 impl Statistics {
     /// Returns the number of successful writes and reads.
     #[must_use]
-    pub const fn operations(&self) -> u64 {
+    #[cfg(test)]
+    pub(crate) const fn operations(&self) -> u64 {
         self.writes + self.reads
     }
 
@@ -87,7 +88,7 @@ impl Statistics {
     }
 
     /// Adds the statistics of other clients or of another period.
-    pub fn merge(&mut self, other: &Self) {
+    pub(crate) fn merge(&mut self, other: &Self) {
         self.writes += other.writes;
         self.reads += other.reads;
         self.retried += other.retried;

@@ -30,9 +30,9 @@ pub struct Written {
 #[derive(Clone, Debug)]
 pub struct LostWrite {
     /// The key.
-    pub key: String,
+    pub(crate) key: String,
     /// The response or error that the read returned instead.
-    pub found: String,
+    pub(crate) found: String,
 }
 
 impl Written {
@@ -46,14 +46,8 @@ impl Written {
         self.numbers.len()
     }
 
-    /// Returns whether no write was acknowledged.
-    #[must_use]
-    pub const fn is_empty(&self) -> bool {
-        self.numbers.is_empty()
-    }
-
     /// Returns the keys.
-    pub fn keys(&self) -> impl Iterator<Item = Key> {
+    pub(crate) fn keys(&self) -> impl Iterator<Item = Key> {
         self.numbers.iter().map(|number| Key::new(&self.key(*number)).expect("a short key is valid"))
     }
 

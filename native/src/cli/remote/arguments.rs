@@ -18,7 +18,7 @@ use super::error::ClientError;
 
 /// The flags common to all client commands: endpoints, credentials and output format.
 #[derive(Args, Clone, Debug)]
-pub struct ClientArguments {
+pub(crate) struct ClientArguments {
     /// Any nodes of the cluster, as HOST:PORT or URLs, separated by commas; the first that responds is used
     #[arg(
         long,

@@ -8,7 +8,7 @@ use quorate_server::security::tls::TlsError;
 
 /// The failure of a command.
 #[derive(Debug, thiserror::Error)]
-pub enum ClientError {
+pub(crate) enum ClientError {
     /// A connection failure or timeout.
     #[error("{0}")]
     Connection(String),

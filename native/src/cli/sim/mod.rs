@@ -43,7 +43,7 @@ const SECOND_INTERRUPT_AFTER: Duration = Duration::from_millis(300);
 
 /// The arguments of `quorate sim`.
 #[derive(Args, Clone, Debug)]
-pub struct SimArguments {
+pub(crate) struct SimArguments {
     /// First seed [default: random, and printed]
     #[arg(long, value_name = "SEED")]
     seed: Option<u64>,

@@ -27,16 +27,16 @@ use crate::views::ring::region_link;
 
 /// The inspector's properties.
 #[derive(Clone, PartialEq, Properties)]
-pub struct Props {
+pub(crate) struct Props {
     /// The model to show.
-    pub snapshot: Snapshot,
+    pub(crate) snapshot: Snapshot,
     /// The callback for user actions.
-    pub tell: Dispatch,
+    pub(crate) tell: Dispatch,
 }
 
 /// Renders the inspector.
 #[component]
-pub fn Inspector(props: &Props) -> Html {
+pub(crate) fn Inspector(props: &Props) -> Html {
     let model = props.snapshot.model.borrow();
     let dispatch = &props.tell;
     let with_requests = use_state(|| false);

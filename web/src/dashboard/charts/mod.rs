@@ -18,22 +18,22 @@ use crate::text::format;
 
 /// The charts' properties.
 #[derive(PartialEq, Properties)]
-pub struct Props {
+pub(crate) struct Props {
     /// The session.
-    pub session: Session,
+    pub(crate) session: Session,
     /// The number of nodes that each poll queries, which sets how often it is made.
-    pub nodes: usize,
+    pub(crate) nodes: usize,
     /// The only node to show; `None` for the sum of all.
     #[prop_or_default]
-    pub node: Option<String>,
+    pub(crate) node: Option<String>,
     /// The seconds since nodes went down, which the charts mark.
     #[prop_or_default]
-    pub failure_ages_s: Vec<u64>,
+    pub(crate) failure_ages_s: Vec<u64>,
 }
 
 /// Renders the four charts, which share one cursor.
 #[component]
-pub fn Charts(props: &Props) -> Html {
+pub(crate) fn Charts(props: &Props) -> Html {
     let query = props.node.as_ref().map(|node| format!("?node={}", encoded(node))).unwrap_or_default();
     let interval_ms = u32::try_from(300 * props.nodes).unwrap_or(u32::MAX).max(5_000);
     let fetched =

@@ -4,7 +4,7 @@ use crate::dashboard::route::Route;
 
 /// The severity of an alert, worst first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Severity {
+pub(crate) enum Severity {
     /// Keys cannot be read or written.
     Outage,
     /// The cluster needs attention.
@@ -15,26 +15,26 @@ pub enum Severity {
 
 /// An alert.
 #[derive(Clone, Debug, PartialEq)]
-pub struct Alert {
+pub(crate) struct Alert {
     /// Its severity.
-    pub severity: Severity,
+    pub(crate) severity: Severity,
     /// What is wrong, as a sentence without a full stop.
-    pub title: String,
+    pub(crate) title: String,
     /// What it affects.
-    pub detail: String,
+    pub(crate) detail: String,
     /// The commands to run, in order.
-    pub steps: Vec<Step>,
+    pub(crate) steps: Vec<Step>,
     /// Pages with more, each with the text of its link.
-    pub links: Vec<(String, Route)>,
+    pub(crate) links: Vec<(String, Route)>,
 }
 
 /// A command, and when or why to run it.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Step {
+pub(crate) struct Step {
     /// The words before the command.
-    pub purpose: String,
+    pub(crate) purpose: String,
     /// The command line.
-    pub command: String,
+    pub(crate) command: String,
 }
 
 impl Alert {
@@ -55,14 +55,14 @@ impl Alert {
 
 /// Builds `quorate` commands for one endpoint.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Cli {
+pub(crate) struct Cli {
     endpoint: String,
 }
 
 impl Cli {
     /// Addresses the node at the base URL that the browser uses, which the operator's shell can reach too.
     #[must_use]
-    pub fn new(base: &str) -> Self {
+    pub(crate) fn new(base: &str) -> Self {
         let base = base.trim_end_matches('/');
         let has_port = base.rsplit_once(':').is_some_and(|(_, port)| port.parse::<u16>().is_ok());
         let (endpoint, port) = base.strip_prefix("http://").map_or((base, 443), |address| (address, 80));
@@ -71,20 +71,20 @@ impl Cli {
 
     /// Addresses another node, with the same scheme.
     #[must_use]
-    pub fn at(&self, address: &str) -> Self {
+    pub(crate) fn at(&self, address: &str) -> Self {
         let scheme = if self.endpoint.starts_with("https://") { "https://" } else { "" };
         Self { endpoint: format!("{scheme}{address}") }
     }
 
     /// Returns a command without operands.
     #[must_use]
-    pub fn run(&self, subcommand: &str) -> String {
+    pub(crate) fn run(&self, subcommand: &str) -> String {
         self.run_on(subcommand, &[])
     }
 
     /// Returns a command with operands, which are shell-quoted and never taken for flags.
     #[must_use]
-    pub fn run_on(&self, subcommand: &str, operands: &[&str]) -> String {
+    pub(crate) fn run_on(&self, subcommand: &str, operands: &[&str]) -> String {
         let endpoint = quoted(&self.endpoint);
         let words: String = operands.iter().flat_map(|operand| [" ".into(), quoted(operand)]).collect();
         if operands.iter().any(|operand| operand.starts_with('-')) {

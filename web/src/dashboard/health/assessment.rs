@@ -10,19 +10,19 @@ use crate::text::format;
 
 /// The verdict, with its reasons.
 #[derive(Clone, Debug, PartialEq)]
-pub struct Assessment {
+pub(crate) struct Assessment {
     /// The cluster's health.
-    pub level: Level,
+    pub(crate) level: Level,
     /// The state of the nodes and the keys, in a sentence or two.
-    pub headline: String,
+    pub(crate) headline: String,
     /// The alerts, most severe first.
-    pub alerts: Vec<Alert>,
+    pub(crate) alerts: Vec<Alert>,
 }
 
 impl Assessment {
     /// Judges a report.
     #[must_use]
-    pub fn of(report: &Report, cli: &Cli) -> Self {
+    pub(crate) fn of(report: &Report, cli: &Cli) -> Self {
         let mut alerts = node_alerts::all(report, cli);
         alerts.extend(cluster_alerts::all(report, cli));
         alerts.sort_by_key(|alert| alert.severity);
@@ -40,7 +40,7 @@ impl Assessment {
 
     /// Returns the verdict without a current report.
     #[must_use]
-    pub const fn unknown(headline: String) -> Self {
+    pub(crate) const fn unknown(headline: String) -> Self {
         Self { level: Level::Unknown, headline, alerts: Vec::new() }
     }
 }

@@ -9,13 +9,13 @@ use super::wording::{count, names, percent};
 
 /// A finding about one kind of keys.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Finding {
+pub(crate) struct Finding {
     /// Whether any keys are affected; `None` if that is unknown.
-    pub is_affected: Option<bool>,
+    pub(crate) is_affected: Option<bool>,
     /// The amount: `0`, `1,204`, `all`, `unknown`.
-    pub amount: String,
+    pub(crate) amount: String,
     /// The consequence or the evidence.
-    pub detail: String,
+    pub(crate) detail: String,
 }
 
 impl Finding {
@@ -44,7 +44,7 @@ fn about(report: &Report) -> &'static str {
 
 /// Lists the ways in which eventual keys lack a quorum, in the words of `quorate status`. A sloppy quorum is a quorum.
 #[must_use]
-pub fn eventual_failures(report: &Report) -> Vec<(AffectedShare, &'static str)> {
+pub(crate) fn eventual_failures(report: &Report) -> Vec<(AffectedShare, &'static str)> {
     let Some(affected) = &report.affected else { return Vec::new() };
     let (reads, writes) = (affected.reads_refused, affected.writes_refused);
     let mut ways = if (reads.ring_percent - writes.ring_percent).abs() < 0.001 {
@@ -62,7 +62,7 @@ pub fn eventual_failures(report: &Report) -> Vec<(AffectedShare, &'static str)> 
 
 /// Returns true if so many disks are full that no write of an eventual key can reach its quorum.
 #[must_use]
-pub fn is_out_of_space(report: &Report) -> bool {
+pub(crate) fn is_out_of_space(report: &Report) -> bool {
     let quorum = report.replication.as_ref().zip(report.replicas()).map(|(quorums, n)| usize::from(quorums.w).min(n));
     let writable = report.names(|member| member.status != "dead" && !is_full(member)).len();
     report.nodes.values().any(is_full) && quorum.is_some_and(|quorum| writable < quorum)
@@ -70,7 +70,7 @@ pub fn is_out_of_space(report: &Report) -> bool {
 
 /// Finds the eventual keys that cannot be read or written.
 #[must_use]
-pub fn eventual_unavailable(report: &Report) -> Finding {
+pub(crate) fn eventual_unavailable(report: &Report) -> Finding {
     let failures = eventual_failures(report);
     if let Some(affected) = report.affected.as_ref().filter(|_| !failures.is_empty()) {
         let (newer, writes) = (affected.reads_only_newer, affected.writes_refused);
@@ -107,7 +107,7 @@ pub fn eventual_unavailable(report: &Report) -> Finding {
 
 /// Finds the eventual keys with an owner that is down.
 #[must_use]
-pub fn eventual_under_replicated(report: &Report) -> Finding {
+pub(crate) fn eventual_under_replicated(report: &Report) -> Finding {
     let (Some(found), Some(replicas)) = (&report.under_replicated, report.replicas()) else {
         return Finding::unknown(format!("the release of {} does not report it", report.asked_through));
     };
@@ -126,20 +126,20 @@ pub fn eventual_under_replicated(report: &Report) -> Finding {
 
 /// The Raft group of the strong keys.
 #[derive(Debug)]
-pub struct RaftGroup<'a> {
+pub(crate) struct RaftGroup<'a> {
     report: &'a Report,
     /// The responding member that considers itself the leader, in the highest term.
-    pub leader: Option<&'a str>,
+    pub(crate) leader: Option<&'a str>,
     /// The voters; empty if no responding member lists them.
-    pub voters: Vec<&'a str>,
+    pub(crate) voters: Vec<&'a str>,
     /// The voters that are not known to be down.
-    pub live_voters: Vec<&'a str>,
+    pub(crate) live_voters: Vec<&'a str>,
 }
 
 impl<'a> RaftGroup<'a> {
     /// Combines the members' views.
     #[must_use]
-    pub fn of(report: &'a Report) -> Self {
+    pub(crate) fn of(report: &'a Report) -> Self {
         let leads = |name: &str, view: &StrongKeysSummary| view.leader.as_deref() == Some(name);
         let leaders = views(report).filter(|(name, view)| leads(name, view));
         let listing = views(report).filter(|(_, view)| !view.members.is_empty());
@@ -153,33 +153,33 @@ impl<'a> RaftGroup<'a> {
 
     /// Returns the size of a majority of the voters.
     #[must_use]
-    pub const fn majority(&self) -> usize {
+    pub(crate) const fn majority(&self) -> usize {
         self.voters.len() / 2 + 1
     }
 
     /// Returns true if too few voters are up to elect a leader or to commit.
     #[must_use]
-    pub const fn lacks_quorum(&self) -> bool {
+    pub(crate) const fn lacks_quorum(&self) -> bool {
         !self.voters.is_empty() && self.live_voters.len() < self.majority()
     }
 
     /// Returns true if the cluster version has no strong keys.
     #[must_use]
-    pub fn is_disabled(&self) -> bool {
+    pub(crate) fn is_disabled(&self) -> bool {
         let own = self.report.nodes.get(&self.report.asked_through).and_then(|member| member.cluster.as_ref());
         own.is_some_and(|cluster| cluster.level < Some(ClusterVersion::STRONG_KEYS.number()))
     }
 
     /// Returns true if a commit depends on a voter with a full disk.
     #[must_use]
-    pub fn is_out_of_space(&self) -> bool {
+    pub(crate) fn is_out_of_space(&self) -> bool {
         let has_space = |name: &&&str| !self.report.nodes.get(**name).is_some_and(is_full);
         !self.voters.is_empty() && self.live_voters.iter().filter(has_space).count() < self.majority()
     }
 
     /// Finds out whether the strong keys can be read and written.
     #[must_use]
-    pub fn unavailable(&self) -> Finding {
+    pub(crate) fn unavailable(&self) -> Finding {
         if self.is_disabled() {
             return Finding::none("disabled until the upgrade is finished");
         }
@@ -211,7 +211,7 @@ impl<'a> RaftGroup<'a> {
 
     /// Finds out whether every voter that the layout calls for is up.
     #[must_use]
-    pub fn under_replicated(&self) -> Finding {
+    pub(crate) fn under_replicated(&self) -> Finding {
         let unconfirmed = self.report.unconfirmed();
         let silent: Vec<&str> = self.voters.iter().copied().filter(|name| unconfirmed.contains(name)).collect();
         if self.is_disabled() {
@@ -232,20 +232,20 @@ impl<'a> RaftGroup<'a> {
 
     /// Returns the number of voters that the group should have.
     #[must_use]
-    pub fn voters_wanted(&self) -> usize {
+    pub(crate) fn voters_wanted(&self) -> usize {
         self.report.voters_wanted.unwrap_or(0).max(self.voters.len())
     }
 
     /// Compares the live voters with a majority: `1 of 3 voters up, 2 needed`.
     #[must_use]
-    pub fn voters_up(&self) -> String {
+    pub(crate) fn voters_up(&self) -> String {
         let (live, voters) = (self.live_voters.len(), self.voters.len());
         format!("{live} of {voters} voters {}, {} needed", self.report.up(), self.majority())
     }
 
     /// Describes a member's role; `None` if it is unknown.
     #[must_use]
-    pub fn role(&self, name: &str) -> Option<String> {
+    pub(crate) fn role(&self, name: &str) -> Option<String> {
         let Some(view) = self.report.nodes.get(name)?.strong_keys.as_ref() else {
             let role = if self.voters.contains(&name) { "voter, no status" } else { "not a voter" };
             return (!self.voters.is_empty()).then(|| role.into());

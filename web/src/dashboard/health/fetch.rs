@@ -10,13 +10,13 @@ use crate::dashboard::poll::use_poll;
 use crate::dashboard::session::Session;
 
 /// The state of a polled route.
-pub struct Fetched<T> {
+pub(crate) struct Fetched<T> {
     /// The last response.
-    pub value: Option<Rc<T>>,
+    pub(crate) value: Option<Rc<T>>,
     /// The error of the last request. While it is set, `value` is stale.
-    pub error: Option<String>,
+    pub(crate) error: Option<String>,
     /// Polls now, unless a request is in flight.
-    pub refresh: Callback<()>,
+    pub(crate) refresh: Callback<()>,
 }
 
 impl<T> Clone for Fetched<T> {
@@ -33,7 +33,7 @@ impl<T> PartialEq for Fetched<T> {
 
 /// Polls `path`, if there is one. After a failover, responses of the previous node are dropped.
 #[hook]
-pub fn use_fetch<T>(session: &Session, path: Option<String>, interval_ms: u32) -> Fetched<T>
+pub(crate) fn use_fetch<T>(session: &Session, path: Option<String>, interval_ms: u32) -> Fetched<T>
 where
     T: DeserializeOwned + 'static,
 {

@@ -1,16 +1,16 @@
 //! The cluster's health: polls it through the serving node, and derives the verdict and the alerts from the response.
 //! Everything but this file and `fetch` is pure. The thresholds are those of `deploy/prometheus/alerts.yml`.
 
-pub mod alert;
-pub mod assessment;
-pub mod availability;
+pub(crate) mod alert;
+pub(crate) mod assessment;
+pub(crate) mod availability;
 mod cluster_alerts;
-pub mod fetch;
+pub(crate) mod fetch;
 mod node_alerts;
-pub mod report;
+pub(crate) mod report;
 #[cfg(test)]
 mod tests;
-pub mod wording;
+pub(crate) mod wording;
 
 use std::rc::Rc;
 
@@ -36,11 +36,11 @@ const FOLLOW_UPS_MS: [u32; 3] = [300, 8_000, 75_000];
 
 /// The cluster's health, as of the last poll.
 #[derive(Clone, PartialEq)]
-pub struct Health {
+pub(crate) struct Health {
     /// The last report, and the error of any later poll.
-    pub report: Fetched<Report>,
+    pub(crate) report: Fetched<Report>,
     /// The verdict on it; `Unknown` while the report is missing or stale.
-    pub assessment: Rc<Assessment>,
+    pub(crate) assessment: Rc<Assessment>,
 }
 
 impl Health {
@@ -65,7 +65,7 @@ impl Health {
 
     /// Returns the verdict for the header and the tab's title.
     #[must_use]
-    pub fn verdict(&self) -> Verdict {
+    pub(crate) fn verdict(&self) -> Verdict {
         let level = self.assessment.level;
         let label = match level {
             Level::Unknown => "Unknown",
@@ -79,7 +79,7 @@ impl Health {
 
 /// Polls the cluster's health. Each poll queries every member, so larger clusters are polled less often.
 #[hook]
-pub fn use_health(session: &Session, live: &Live) -> Health {
+pub(crate) fn use_health(session: &Session, live: &Live) -> Health {
     let (size, troubled) = membership(live);
     let is_permitted = live.served_by.is_some() && !session.rights.is_limited();
     let path = is_permitted.then(|| "/api/v1/cluster/health".to_owned());

@@ -2,7 +2,7 @@
 
 use std::ops::Deref;
 
-pub use quorate_api::NodeState;
+pub(crate) use quorate_api::NodeState;
 use quorate_api::{
     ClusterHealthResponse, HealthDetails, MemberHealth, NodeWarning, RegionHealth, StorageStatus, WithWarnings,
 };
@@ -14,13 +14,13 @@ const FREE_BYTES_MIN: u64 = 2 << 30;
 /// The cluster's health, as the serving node reported it.
 #[derive(Debug, Deserialize)]
 #[serde(from = "WithWarnings<HealthDetails>")]
-pub struct Report {
+pub(crate) struct Report {
     /// The response, without the nodes in `removed`.
     response: ClusterHealthResponse,
     /// The dead members outside the newest layout. The server lists them until their keys have moved.
-    pub removed: Vec<String>,
+    pub(crate) removed: Vec<String>,
     /// The warnings of all members.
-    pub warnings: Vec<NodeWarning>,
+    pub(crate) warnings: Vec<NodeWarning>,
     /// The regions, if there are several.
     pub(crate) regions: Vec<RegionHealth>,
 }
@@ -50,7 +50,7 @@ impl Deref for Report {
 impl Report {
     /// Returns the words that limit a statement to the serving node's side, if there may be another.
     #[must_use]
-    pub fn side(&self) -> String {
+    pub(crate) fn side(&self) -> String {
         if self.may_be_minority() { format!(" through {}", self.asked_through) } else { String::new() }
     }
 
@@ -60,25 +60,25 @@ impl Report {
     }
 
     /// Returns the names of the members that meet a condition.
-    pub fn names(&self, condition: impl Fn(&MemberHealth) -> bool) -> Vec<&str> {
+    pub(crate) fn names(&self, condition: impl Fn(&MemberHealth) -> bool) -> Vec<&str> {
         self.nodes.iter().filter(|(_, member)| condition(member)).map(|(name, _)| name.as_str()).collect()
     }
 
     /// Returns the names of the members in a state.
     #[must_use]
-    pub fn in_state(&self, state: NodeState) -> Vec<&str> {
+    pub(crate) fn in_state(&self, state: NodeState) -> Vec<&str> {
         self.names(|member| self.state(member) == state)
     }
 
     /// Returns the members that did not respond, although they are not known to be down.
     #[must_use]
-    pub fn unconfirmed(&self) -> Vec<&str> {
+    pub(crate) fn unconfirmed(&self) -> Vec<&str> {
         self.names(|member| member.error.is_some() && member.status != "dead")
     }
 
     /// Returns the seconds since each node went down, if the serving node ran long enough to witness it.
     #[must_use]
-    pub fn failure_ages_s(&self) -> Vec<u64> {
+    pub(crate) fn failure_ages_s(&self) -> Vec<u64> {
         /// A node that has just started needs this long to find out which members are down.
         const DISCOVERY_S: u64 = 30;
         let uptime = self.nodes.get(&self.asked_through).and_then(|member| member.uptime_s).unwrap_or(0);
@@ -88,7 +88,7 @@ impl Report {
 
     /// Returns the number of replicas that each eventual key should have in the serving node's region.
     #[must_use]
-    pub fn replicas(&self) -> Option<usize> {
+    pub(crate) fn replicas(&self) -> Option<usize> {
         let local = self.regions.iter().find(|region| region.nodes.contains(&self.asked_through));
         let owners = local.map_or(self.layout.as_ref()?.owners.len(), |region| region.status.owners);
         Some(usize::from(self.replication.as_ref()?.n).min(owners))
@@ -103,25 +103,25 @@ impl Report {
 
 /// Returns a member's store, if it responded.
 #[must_use]
-pub fn storage(member: &MemberHealth) -> Option<&StorageStatus> {
+pub(crate) fn storage(member: &MemberHealth) -> Option<&StorageStatus> {
     member.load.as_ref().map(|load| &load.storage)
 }
 
 /// Returns true if a member is known to reject writes for lack of space.
 #[must_use]
-pub fn is_full(member: &MemberHealth) -> bool {
+pub(crate) fn is_full(member: &MemberHealth) -> bool {
     storage(member).is_some_and(|storage| storage.full == Some(true))
 }
 
 /// Returns true if a member is known to have little free space.
 #[must_use]
-pub fn is_low_on_space(member: &MemberHealth) -> bool {
+pub(crate) fn is_low_on_space(member: &MemberHealth) -> bool {
     storage(member).and_then(|storage| storage.free_bytes).is_some_and(|free| free < FREE_BYTES_MIN)
 }
 
 /// Returns a member's release and commit: two builds may share a release number.
 #[must_use]
-pub fn build(member: &MemberHealth) -> Option<String> {
+pub(crate) fn build(member: &MemberHealth) -> Option<String> {
     let version = member.version.as_ref()?;
     Some(member.commit.as_ref().map_or_else(|| version.clone(), |commit| format!("{version} ({commit})")))
 }

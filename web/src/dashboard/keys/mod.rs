@@ -18,5 +18,5 @@ mod page;
 mod requests;
 mod state;
 
-pub use self::page::KeysPage;
-pub use self::state::unsaved::confirm_discard;
+pub(crate) use self::page::KeysPage;
+pub(crate) use self::state::unsaved::confirm_discard;

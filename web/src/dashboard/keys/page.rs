@@ -22,16 +22,16 @@ use crate::dashboard::session::Session;
 
 /// The page's properties.
 #[derive(PartialEq, Properties)]
-pub struct Props {
+pub(crate) struct Props {
     /// The session.
-    pub session: Session,
+    pub(crate) session: Session,
     /// The keys to list, and the key to open.
-    pub route: KeysRoute,
+    pub(crate) route: KeysRoute,
 }
 
 /// Renders the page.
 #[component]
-pub fn KeysPage(Props { session, route }: &Props) -> Html {
+pub(crate) fn KeysPage(Props { session, route }: &Props) -> Html {
     let latest = use_state(|| None::<(Name, Rc<Snapshot>)>);
     let on_read = use_callback(latest.setter(), |read, setter| setter.set(Some(read)));
     let rerender = use_force_update();

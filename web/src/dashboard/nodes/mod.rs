@@ -6,7 +6,7 @@ mod details;
 mod edits;
 mod layout;
 mod plan;
-pub mod table;
+pub(crate) mod table;
 mod upgrade;
 
 use yew::prelude::*;
@@ -18,18 +18,18 @@ use super::session::Session;
 
 /// The page's properties.
 #[derive(PartialEq, Properties)]
-pub struct Props {
+pub(crate) struct Props {
     /// The session.
-    pub session: Session,
+    pub(crate) session: Session,
     /// The cluster's health.
-    pub health: Health,
+    pub(crate) health: Health,
     /// The node to show; `None` for all.
-    pub node: Option<String>,
+    pub(crate) node: Option<String>,
 }
 
 /// Renders the page.
 #[component]
-pub fn NodesPage(Props { session, health, node }: &Props) -> Html {
+pub(crate) fn NodesPage(Props { session, health, node }: &Props) -> Html {
     let Some(report) = &health.report.value else {
         return html! { <p class="callout" role="status">{&health.assessment.headline}</p> };
     };
@@ -48,7 +48,7 @@ pub fn NodesPage(Props { session, health, node }: &Props) -> Html {
 }
 
 /// Warns that the nodes are shown as of an earlier report. Empty while the report is current.
-pub fn stale_notice(health: &Health) -> Html {
+pub(crate) fn stale_notice(health: &Health) -> Html {
     html! {
         if let (Some(_), Some(error)) = (&health.report.value, &health.report.error) {
             <p class="callout warning" role="status"><b>{"The nodes' states below are stale: "}</b>{error}{"."}</p>

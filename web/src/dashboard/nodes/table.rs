@@ -15,14 +15,14 @@ const SHORT_TABLE_MAX: usize = 8;
 
 /// The table's properties.
 #[derive(PartialEq, Properties)]
-pub struct Props {
+pub(crate) struct Props {
     /// The cluster's health.
-    pub report: Fetched<Report>,
+    pub(crate) report: Fetched<Report>,
 }
 
 /// Renders the table.
 #[component]
-pub fn NodeTable(props: &Props) -> Html {
+pub(crate) fn NodeTable(props: &Props) -> Html {
     let chosen_order = use_state_eq(|| None::<(Column, bool)>);
     let filter = use_state_eq(String::new);
     let Some(report) = &props.report.value else { return Html::default() };

@@ -17,16 +17,16 @@ use super::session::Session;
 
 /// The page's properties.
 #[derive(PartialEq, Properties)]
-pub struct Props {
+pub(crate) struct Props {
     /// The session.
-    pub session: Session,
+    pub(crate) session: Session,
     /// The cluster's health.
-    pub health: Health,
+    pub(crate) health: Health,
 }
 
 /// Renders the page.
 #[component]
-pub fn OverviewPage(Props { session, health }: &Props) -> Html {
+pub(crate) fn OverviewPage(Props { session, health }: &Props) -> Html {
     let report = health.report.value.as_deref();
     html! {<>
         {banner::view(&health.assessment, session)}

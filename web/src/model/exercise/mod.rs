@@ -15,4 +15,5 @@ mod tests;
 pub(crate) use file::Exercise;
 pub use homework::Homework;
 pub(crate) use protocol::BUILD;
-pub use protocol::{Evidence, Moment, Rejection, Request, Response, Submission, Verdict};
+pub(crate) use protocol::Verdict;
+pub use protocol::{Evidence, Rejection, Request, Response, Submission};

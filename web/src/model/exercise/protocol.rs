@@ -64,7 +64,7 @@ pub struct Submission {
 }
 
 /// A submission passes if it violates the invariant with the bug, and not without it.
-pub type Verdict = Result<Evidence, Rejection>;
+pub(crate) type Verdict = Result<Evidence, Rejection>;
 
 /// The reason why a link or its submission does not pass.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
@@ -105,7 +105,7 @@ pub struct Evidence {
 
 /// A step on the way to a violation.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Moment {
+pub(crate) struct Moment {
     pub(crate) at: Time,
     pub(crate) lane: Endpoint,
     pub(crate) sentence: String,

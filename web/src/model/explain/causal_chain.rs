@@ -14,7 +14,7 @@ const STEPS_MAX: usize = 12;
 
 /// Explains an event.
 #[must_use]
-pub fn event(model: &Model, id: EventId) -> Option<Explanation> {
+pub(crate) fn event(model: &Model, id: EventId) -> Option<Explanation> {
     let log = model.trace.log();
     let number = log.number(id)?;
     let event = log.get(number)?;
@@ -37,7 +37,7 @@ pub fn event(model: &Model, id: EventId) -> Option<Explanation> {
 
 /// Explains why a message was sent or, if it was lost, why it was lost.
 #[must_use]
-pub fn message(model: &Model, arrow: &Arrow) -> Option<Explanation> {
+pub(crate) fn message(model: &Model, arrow: &Arrow) -> Option<Explanation> {
     if let (End::Lost(at, _), Some(reason)) = (arrow.end, no_response::of_loss(&model.trace, arrow)) {
         let answer = format!("{}.", sentence(&reason.because(arrow.sent_at)));
         let lost = no_response::Silence { arrow: Some(arrow), at, reason };

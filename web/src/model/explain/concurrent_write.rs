@@ -10,7 +10,7 @@ use crate::text::format;
 
 /// Explains the result of a read that overlaps a write.
 #[must_use]
-pub fn overlap(model: &Model, read: &OperationView) -> Option<Explanation> {
+pub(crate) fn overlap(model: &Model, read: &OperationView) -> Option<Explanation> {
     let (write, is_shown) = write_meanwhile(read, &model.operations)?;
     let (writer, reader) = (&write.client, &read.client);
     let what = match &write.value {

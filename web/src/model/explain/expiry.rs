@@ -14,7 +14,7 @@ use crate::text::format;
 
 /// Explains why a read found nothing.
 #[must_use]
-pub fn absent(model: &Model, read: &OperationView) -> Option<Explanation> {
+pub(crate) fn absent(model: &Model, read: &OperationView) -> Option<Explanation> {
     let (by, key) = (coordinator(read), &read.key);
     let answer = match (read.absence?, read.deadline) {
         (AbsenceView::Ended, Some(deadline)) => explain_expiry(by, deadline),
@@ -34,7 +34,7 @@ pub fn absent(model: &Model, read: &OperationView) -> Option<Explanation> {
 
 /// Explains why a read found a value that had expired by the true time.
 #[must_use]
-pub fn late(model: &Model, read: &OperationView) -> Option<Explanation> {
+pub(crate) fn late(model: &Model, read: &OperationView) -> Option<Explanation> {
     let deadline = read.deadline.filter(|deadline| deadline.deadline_ms <= true_ms(*deadline))?;
     let is_found = matches!(&read.outcome, Some(OutcomeView::Found(values)) if !values.is_empty());
     is_found.then(|| {

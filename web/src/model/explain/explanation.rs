@@ -6,7 +6,7 @@ use quorate_core::view::OperationView;
 
 /// The icon beside a step.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Sign {
+pub(crate) enum Sign {
     /// A link was cut.
     Cut,
     /// A process was down.
@@ -29,15 +29,15 @@ pub enum Sign {
 
 /// A step of a causal chain.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Step {
+pub(crate) struct Step {
     /// The time.
-    pub at: Time,
+    pub(crate) at: Time,
     /// The icon.
-    pub sign: Sign,
+    pub(crate) sign: Sign,
     /// The description.
-    pub text: String,
+    pub(crate) text: String,
     /// The event that it describes, if any.
-    pub event: Option<EventId>,
+    pub(crate) event: Option<EventId>,
 }
 
 impl Step {
@@ -53,13 +53,13 @@ impl Step {
 
 /// An explanation: a question, its answer and the supporting steps.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Explanation {
+pub(crate) struct Explanation {
     /// The question.
-    pub question: String,
+    pub(crate) question: String,
     /// The answer in one sentence.
-    pub answer: String,
+    pub(crate) answer: String,
     /// The causal chain, in time order.
-    pub steps: Vec<Step>,
+    pub(crate) steps: Vec<Step>,
 }
 
 impl Explanation {

@@ -12,7 +12,7 @@ use crate::text::format::{self, sentence};
 
 /// Explains why this owner missed a write. Returns `None` unless the trace shows that it did.
 #[must_use]
-pub fn missed(model: &Model, operation: &OperationView, owner: &NodeId) -> Option<Explanation> {
+pub(crate) fn missed(model: &Model, operation: &OperationView, owner: &NodeId) -> Option<Explanation> {
     if operation.operation == OperationKind::Get {
         return None;
     }
@@ -33,7 +33,7 @@ pub fn missed(model: &Model, operation: &OperationView, owner: &NodeId) -> Optio
 
 /// Explains why a request missed its quorum.
 #[must_use]
-pub fn failed(model: &Model, operation: &OperationView) -> Option<Explanation> {
+pub(crate) fn failed(model: &Model, operation: &OperationView) -> Option<Explanation> {
     let Some(OutcomeView::Failed { message, .. }) = &operation.outcome else { return None };
     let log = model.trace.log();
     let root = log.number(operation.event?)?;

@@ -18,7 +18,7 @@ const DECLARED_DEAD_WITHIN: Duration = Duration::from_secs(60);
 
 /// Explains why no hint was stored for this owner. Returns `None` if one was, or if the owner has the write.
 #[must_use]
-pub fn explain_missing_hint(model: &Model, write: &OperationView, owner: &NodeId) -> Option<Explanation> {
+pub(crate) fn explain_missing_hint(model: &Model, write: &OperationView, owner: &NodeId) -> Option<Explanation> {
     if write.operation == OperationKind::Get || write.outcome != Some(OutcomeView::Written) {
         return None;
     }

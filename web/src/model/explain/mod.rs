@@ -20,19 +20,19 @@ use quorate_core::view::OperationView;
 
 use crate::model::Model;
 
-pub use causal_chain::{event, message};
-pub use concurrent_write::overlap;
-pub use expiry::{absent, late};
-pub use explanation::{Explanation, Sign, Step};
-pub use missed_write::{failed, missed};
-pub use missing_hint::explain_missing_hint;
-pub use no_response::declining_response;
-pub use suspicion::explain_suspicion;
-pub use values::{siblings, stale};
+pub(crate) use causal_chain::{event, message};
+pub(crate) use concurrent_write::overlap;
+pub(crate) use expiry::{absent, late};
+pub(crate) use explanation::{Explanation, Sign, Step};
+pub(crate) use missed_write::{failed, missed};
+pub(crate) use missing_hint::explain_missing_hint;
+pub(crate) use no_response::declining_response;
+pub(crate) use suspicion::explain_suspicion;
+pub(crate) use values::{siblings, stale};
 
 /// Returns all explanations of an operation.
 #[must_use]
-pub fn operation(model: &Model, operation: &OperationView) -> Vec<Explanation> {
+pub(crate) fn operation(model: &Model, operation: &OperationView) -> Vec<Explanation> {
     if operation.is_strong {
         let account = strong::explain_completed(model, operation).or_else(|| strong::waiting(model, operation));
         return account.into_iter().collect();

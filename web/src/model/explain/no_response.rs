@@ -37,11 +37,11 @@ pub(super) enum Reason {
 #[derive(Clone, Debug)]
 pub(super) struct Silence<'a> {
     /// The request, or the response if that was lost.
-    pub arrow: Option<&'a Arrow>,
+    pub(crate) arrow: Option<&'a Arrow>,
     /// The send time.
-    pub at: Time,
+    pub(crate) at: Time,
     /// The reason.
-    pub reason: Reason,
+    pub(crate) reason: Reason,
 }
 
 impl Reason {
@@ -146,7 +146,7 @@ pub(super) fn of_request<'a>(model: &'a Model, root: u64, node: &NodeId) -> Opti
 
 /// Returns the response of an owner that returned its replica instead of accepting this proposed write.
 #[must_use]
-pub fn declining_response<'a>(trace: &'a Trace, write: &Arrow) -> Option<&'a Arrow> {
+pub(crate) fn declining_response<'a>(trace: &'a Trace, write: &Arrow) -> Option<&'a Arrow> {
     if write.kind != MessageKind::Write {
         return None;
     }

@@ -18,7 +18,7 @@ const PROBES_WITHIN: Duration = Duration::from_secs(5);
 
 /// Explains the most recent suspicion of a node, traced back to the node that raised it.
 #[must_use]
-pub fn explain_suspicion(model: &Model, node: &NodeId) -> Option<Explanation> {
+pub(crate) fn explain_suspicion(model: &Model, node: &NodeId) -> Option<Explanation> {
     let log = model.trace.log();
     let newest = log
         .between(Time::ZERO, model.playback.now)

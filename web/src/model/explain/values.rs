@@ -13,7 +13,7 @@ use crate::text::format;
 
 /// Explains why a read was stale.
 #[must_use]
-pub fn stale(model: &Model, read: &OperationView) -> Option<Explanation> {
+pub(crate) fn stale(model: &Model, read: &OperationView) -> Option<Explanation> {
     let (write, false) = write_before(read, &model.operations)? else { return None };
     let root = model.trace.log().number(write.event?)?;
     let stored = missed_write::stored_by(model, root);
@@ -40,7 +40,7 @@ pub fn stale(model: &Model, read: &OperationView) -> Option<Explanation> {
 
 /// Explains why a key has siblings.
 #[must_use]
-pub fn siblings(model: &Model, key: &KeyView) -> Option<Explanation> {
+pub(crate) fn siblings(model: &Model, key: &KeyView) -> Option<Explanation> {
     let log = model.trace.log();
     let most = key.replicas.iter().max_by_key(|replica| replica.versions.len())?;
     if most.versions.len() < 2 || parts::has_parts(&most.versions) {

@@ -10,7 +10,7 @@ pub(super) const BUCKETS: usize = 14;
 
 /// A histogram of reads by how long after a write they started.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Freshness {
+pub(crate) struct Freshness {
     reads: [u32; BUCKETS],
     missed: [u32; BUCKETS],
     /// The longest time after a write at which a read was still stale.
@@ -19,7 +19,7 @@ pub struct Freshness {
 
 impl Freshness {
     /// Counts a read.
-    pub fn add(&mut self, sight: Sight) {
+    pub(crate) fn add(&mut self, sight: Sight) {
         let bucket = (0..BUCKETS - 1).find(|bucket| sight.after <= upper_bound(*bucket)).unwrap_or(BUCKETS - 1);
         self.reads[bucket] += 1;
         if sight.is_stale {
@@ -29,7 +29,7 @@ impl Freshness {
     }
 
     /// Adds the counts of another histogram.
-    pub fn merge(&mut self, others: &Self) {
+    pub(crate) fn merge(&mut self, others: &Self) {
         self.reads.iter_mut().zip(others.reads).for_each(|(count, more)| *count += more);
         self.missed.iter_mut().zip(others.missed).for_each(|(count, more)| *count += more);
         self.last_missed = self.last_missed.max(others.last_missed);
@@ -37,13 +37,13 @@ impl Freshness {
 
     /// Returns the number of stale reads.
     #[must_use]
-    pub fn missed(&self) -> u32 {
+    pub(crate) fn missed(&self) -> u32 {
         self.missed.iter().sum()
     }
 
     /// Returns the percentage of reads that saw the write for each bucket, or `None` for an empty bucket.
     #[must_use]
-    pub fn series(&self) -> Vec<Option<f64>> {
+    pub(crate) fn series(&self) -> Vec<Option<f64>> {
         let share = |(reads, missed): (&u32, &u32)| {
             (*reads > 0).then(|| 100.0 - 100.0 * f64::from(*missed) / f64::from(*reads))
         };
@@ -52,20 +52,20 @@ impl Freshness {
 
     /// Returns the axis ticks: the position of a bucket's start in percent, and its time since the write.
     #[must_use]
-    pub fn axis() -> [(f64, &'static str); 4] {
+    pub(crate) fn axis() -> [(f64, &'static str); 4] {
         [(0, "0"), (4, "8 ms"), (7, "64 ms"), (11, "1 s")]
             .map(|(bucket, begin)| (100.0 * f64::from(bucket) / BUCKETS as f64, begin))
     }
 
     /// Returns true if no read has been counted.
     #[must_use]
-    pub fn is_empty(&self) -> bool {
+    pub(crate) fn is_empty(&self) -> bool {
         self.reads == [0; BUCKETS]
     }
 
     /// Returns a one-sentence summary.
     #[must_use]
-    pub fn summary(&self) -> String {
+    pub(crate) fn summary(&self) -> String {
         let reads = format::count(self.reads.iter().map(|count| u64::from(*count)).sum::<u64>(), "read");
         match self.last_missed {
             None => format!("None of {reads} missed an acknowledged write."),

@@ -5,7 +5,7 @@ mod histogram;
 mod prediction;
 mod staleness;
 
-pub use histogram::Freshness;
-pub use prediction::expected;
+pub(crate) use histogram::Freshness;
+pub(crate) use prediction::expected;
 pub(super) use staleness::expires_at;
-pub use staleness::{Sight, write_before, write_meanwhile};
+pub(crate) use staleness::{Sight, write_before, write_meanwhile};

@@ -14,7 +14,7 @@ const SAMPLES: u16 = 2_000;
 
 /// Returns the percentage of reads that see a write, for each bucket of time since its acknowledgement.
 #[must_use]
-pub fn expected(setting: &Setting, consistency: ConsistencyOptions) -> Vec<Option<f64>> {
+pub(crate) fn expected(setting: &Setting, consistency: ConsistencyOptions) -> Vec<Option<f64>> {
     let mut sampler = Sampler::new(setting, consistency);
     let seen_from: Vec<f64> = (0..SAMPLES).map(|_| sampler.seen_from_ms()).collect();
     let share = |bucket: usize| {

@@ -9,30 +9,30 @@ use quorate_core::view::{AbsenceView, OperationView, OutcomeView};
 
 /// The freshness of a read, relative to the newest write acknowledged before it started.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Sight {
+pub(crate) struct Sight {
     /// The time from that acknowledgement to the start of the read.
-    pub after: Duration,
+    pub(crate) after: Duration,
     /// True if the read saw neither that write nor a newer one.
-    pub is_stale: bool,
+    pub(crate) is_stale: bool,
 }
 
 impl Sight {
     /// Computes the freshness of a read. Returns `None` if there is no write that it should see.
     #[must_use]
-    pub fn of(read: &OperationView, operations: &BTreeMap<u64, OperationView>) -> Option<Self> {
+    pub(crate) fn of(read: &OperationView, operations: &BTreeMap<u64, OperationView>) -> Option<Self> {
         let (write, is_shown) = write_before(read, operations)?;
         Some(Self { after: read.started_at.since(write.ended_at?), is_stale: !is_shown })
     }
 
     /// Returns true if a read is stale: it missed a write that was acknowledged before it started.
     #[must_use]
-    pub fn is_old(read: &OperationView, operations: &BTreeMap<u64, OperationView>) -> bool {
+    pub(crate) fn is_old(read: &OperationView, operations: &BTreeMap<u64, OperationView>) -> bool {
         Self::of(read, operations).is_some_and(|sight| sight.is_stale)
     }
 }
 
 /// Returns the newest write concurrent with a read, and whether the read saw it. Both outcomes are correct.
-pub fn write_meanwhile<'a>(
+pub(crate) fn write_meanwhile<'a>(
     read: &OperationView,
     operations: &'a BTreeMap<u64, OperationView>,
 ) -> Option<(&'a OperationView, bool)> {
@@ -56,7 +56,7 @@ pub fn write_meanwhile<'a>(
 }
 
 /// Returns the newest write acknowledged before a read started, and whether the read saw it or a newer one.
-pub fn write_before<'a>(
+pub(crate) fn write_before<'a>(
     read: &OperationView,
     operations: &'a BTreeMap<u64, OperationView>,
 ) -> Option<(&'a OperationView, bool)> {

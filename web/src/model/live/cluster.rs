@@ -25,17 +25,17 @@ const CONFLICTS_MAX: usize = 20;
 
 /// The known state of a real cluster.
 #[derive(Clone, Debug, Default)]
-pub struct Cluster {
+pub(crate) struct Cluster {
     /// The node that serves the stream.
-    pub server: Option<ServerView>,
+    pub(crate) server: Option<ServerView>,
     /// The share of requests that are traced.
-    pub sampling: Sampling,
+    pub(crate) sampling: Sampling,
     /// The keys known to have siblings, with their sibling counts.
-    pub conflicts: BTreeMap<Key, u32>,
+    pub(crate) conflicts: BTreeMap<Key, u32>,
     /// The Raft group for strong keys, as of the last poll.
-    pub strong: Option<StrongView>,
+    pub(crate) strong: Option<StrongView>,
     /// The stream id and sequence number of the last message received.
-    pub last: Option<(u32, u64)>,
+    pub(crate) last: Option<(u32, u64)>,
     /// The local time zone's offset from UTC, in milliseconds.
     zone_ms: i64,
     /// The offset from the serving node's time to local wall-clock time.
@@ -52,12 +52,12 @@ pub struct Cluster {
 impl Cluster {
     /// Creates an empty state. `zone_ms` is the local time zone's offset from UTC.
     #[must_use]
-    pub fn new(zone_ms: i64) -> Self {
+    pub(crate) fn new(zone_ms: i64) -> Self {
         Self { zone_ms, ..Self::default() }
     }
 
     /// Applies a message and returns its events in causal order.
-    pub fn apply(&mut self, message: LiveMessage) -> Vec<Event> {
+    pub(crate) fn apply(&mut self, message: LiveMessage) -> Vec<Event> {
         if let Some(server) = &message.server {
             self.shift_ns = server.epoch_ms.saturating_add_signed(self.zone_ms).saturating_mul(NS_PER_MS);
             self.server = Some(server.clone());
@@ -89,13 +89,13 @@ impl Cluster {
     }
 
     /// Returns the events still waiting for an unknown cause. Call this when the stream has ended.
-    pub fn flush(&mut self) -> Vec<Event> {
+    pub(crate) fn flush(&mut self) -> Vec<Event> {
         self.order.flush()
     }
 
     /// Returns the time up to which the state is complete.
     #[must_use]
-    pub const fn now(&self) -> Time {
+    pub(crate) const fn now(&self) -> Time {
         self.now
     }
 
@@ -124,7 +124,7 @@ impl Cluster {
     }
 
     /// Updates requests and conflicts from an event.
-    pub fn see(&mut self, event: &Event) {
+    pub(crate) fn see(&mut self, event: &Event) {
         self.requests.see(event);
         if let EventKind::Conflict { key, siblings } = &event.kind {
             self.note_conflict(key, *siblings);
@@ -151,7 +151,7 @@ impl Cluster {
 
     /// Builds a frame from the state, the events since the last frame, and the watched key and Merkle trees.
     #[must_use]
-    pub fn frame(&mut self, events: Vec<Event>, key: Option<&Key>, trees: Option<&TreePair>) -> Frame {
+    pub(crate) fn frame(&mut self, events: Vec<Event>, key: Option<&Key>, trees: Option<&TreePair>) -> Frame {
         Frame {
             playback: Playback {
                 run: 1,
@@ -189,19 +189,13 @@ impl Cluster {
     }
 
     /// Returns each node's view, reported by itself or by others, ordered by name.
-    pub fn nodes(&self) -> impl Iterator<Item = &NodeView> {
+    pub(crate) fn nodes(&self) -> impl Iterator<Item = &NodeView> {
         self.reports.values().filter_map(|report| report.view.as_ref())
-    }
-
-    /// Returns the replicas of a watched key, once they have been reported.
-    #[must_use]
-    pub fn key(&self, key: &Key) -> Option<&KeyView> {
-        self.keys.get(key)
     }
 
     /// Returns true if a node is reporting, and has reported its versions of a watched key. Otherwise they are unknown.
     #[must_use]
-    pub fn has_reported(&self, node: &NodeId, key: &Key) -> bool {
+    pub(crate) fn has_reported(&self, node: &NodeId, key: &Key) -> bool {
         let held = self.reports.get(node).and_then(|report| report.held.as_ref());
         self.is_reporting(node) && held.is_some_and(|held| held.contains_key(key))
     }

@@ -18,17 +18,17 @@ const ELAPSED_MAX: Duration = Duration::from_millis(100);
 /// The reason why a file is not a valid recording.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{0}")]
-pub struct TapeError(String);
+pub(crate) struct TapeError(String);
 
 /// Returns true if a text looks like a recording: its first line is a hello message.
 #[must_use]
-pub fn is_recording(text: &str) -> bool {
+pub(crate) fn is_recording(text: &str) -> bool {
     text.trim_start().starts_with("{\"type\":\"hello\"")
 }
 
 /// A recording and its playback position.
 #[derive(Clone, Debug)]
-pub struct Tape {
+pub(crate) struct Tape {
     /// The messages and their times, without their events.
     messages: Vec<(Time, LiveMessage)>,
     events: Vec<Event>,
@@ -50,7 +50,7 @@ impl Tape {
     ///
     /// # Errors
     /// Returns a [`TapeError`] if the recording is empty, lacks a hello, or has an invalid line, which it names.
-    pub fn read(text: &str, zone_ms: i64) -> Result<Self, TapeError> {
+    pub(crate) fn read(text: &str, zone_ms: i64) -> Result<Self, TapeError> {
         let mut scratch = Cluster::new(zone_ms);
         let (mut messages, mut events) = (Vec::new(), Vec::new());
         let (mut skipped, mut at) = (0, Time::ZERO);
@@ -92,13 +92,13 @@ impl Tape {
 
     /// Returns the node that served the recorded stream.
     #[must_use]
-    pub const fn server(&self) -> Option<&ServerView> {
+    pub(crate) const fn server(&self) -> Option<&ServerView> {
         self.cluster.server.as_ref()
     }
 
     /// Describes what the recording omits.
     #[must_use]
-    pub fn missing(&self) -> String {
+    pub(crate) fn missing(&self) -> String {
         let mut whole = self.cluster.clone();
         self.messages.iter().for_each(|(_, message)| drop(whole.apply(message.clone())));
         let sampling_ratio = whole.sampling.ratio().unwrap_or(1.0);
@@ -111,7 +111,7 @@ impl Tape {
     }
 
     /// Executes a playback command. Commands that would change the run are ignored.
-    pub fn command(&mut self, command: Command) {
+    pub(crate) fn command(&mut self, command: Command) {
         match command {
             Command::Play => self.playback.playing = self.playback.now < self.playback.end,
             Command::Pause => self.playback.playing = false,
@@ -134,7 +134,7 @@ impl Tape {
     }
 
     /// Advances playback by `elapsed` of real time.
-    pub fn turn(&mut self, elapsed: Duration) {
+    pub(crate) fn turn(&mut self, elapsed: Duration) {
         if self.playback.playing {
             let goal = self.playback.now + self.playback.speed.cluster_time(elapsed.min(ELAPSED_MAX));
             self.advance(goal);
@@ -143,7 +143,7 @@ impl Tape {
     }
 
     /// Returns the changes since the last call.
-    pub fn update(&mut self) -> Option<Update> {
+    pub(crate) fn update(&mut self) -> Option<Update> {
         if !std::mem::take(&mut self.has_changed) {
             return self.playback.playing.then_some(Update::Clock(self.playback));
         }

@@ -13,7 +13,7 @@ const REQUESTS_MAX: usize = 100;
 
 /// The most recent requests.
 #[derive(Clone, Debug, Default)]
-pub struct Requests {
+pub(crate) struct Requests {
     follower: Follower,
     known: VecDeque<OperationView>,
     count: u64,
@@ -21,7 +21,7 @@ pub struct Requests {
 
 impl Requests {
     /// Applies an event. Events must arrive in causal order.
-    pub fn see(&mut self, event: &Event) {
+    pub(crate) fn see(&mut self, event: &Event) {
         if let EventKind::Requested { operation, key } = &event.kind {
             self.count += 1;
             self.follower.begin(event.id, self.count);
@@ -48,7 +48,7 @@ impl Requests {
 
     /// Returns the requests, oldest first.
     #[must_use]
-    pub fn views(&self) -> Vec<OperationView> {
+    pub(crate) fn views(&self) -> Vec<OperationView> {
         self.known.iter().cloned().collect()
     }
 }

@@ -7,7 +7,7 @@ use quorate_core::view::LoadView;
 
 /// The requests since each node's first report.
 #[derive(Clone, Debug, Default)]
-pub struct Sampling {
+pub(crate) struct Sampling {
     /// Each node's last counters: its requests, and those that were traced.
     last: BTreeMap<NodeId, (u64, u64)>,
     requests: u64,
@@ -16,7 +16,7 @@ pub struct Sampling {
 
 impl Sampling {
     /// Records a node's counters. They start again at zero when it restarts.
-    pub fn record(&mut self, node: &NodeId, load: &LoadView) {
+    pub(crate) fn record(&mut self, node: &NodeId, load: &LoadView) {
         let requests = load.succeeded.iter().sum::<u64>() + load.failed;
         if let Some((requests_before, traced_before)) = self.last.insert(node.clone(), (requests, load.followed)) {
             self.requests += requests.saturating_sub(requests_before);
@@ -25,13 +25,13 @@ impl Sampling {
     }
 
     /// Forgets a node that has left.
-    pub fn forget(&mut self, node: &NodeId) {
+    pub(crate) fn forget(&mut self, node: &NodeId) {
         self.last.remove(node);
     }
 
     /// Returns the number of requests per traced request; `None` if none was traced.
     #[must_use]
-    pub fn ratio(&self) -> Option<f64> {
+    pub(crate) fn ratio(&self) -> Option<f64> {
         (self.traced > 0).then(|| (self.requests as f64 / self.traced as f64).max(1.0))
     }
 }

@@ -43,7 +43,7 @@ impl From<Command> for Request {
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Response {
     /// The player's update.
-    pub update: Update,
+    pub(crate) update: Update,
     /// The pacing at that time.
-    pub pacing: Pacing,
+    pub(crate) pacing: Pacing,
 }

@@ -63,15 +63,15 @@ enum Export {
 
 /// The playground's properties.
 #[derive(Clone, Default, PartialEq, Properties)]
-pub struct Props {
+pub(crate) struct Props {
     /// Called with the text of a demo file that the user has opened or dropped.
     #[prop_or_default]
-    pub on_demo: Callback<String>,
+    pub(crate) on_demo: Callback<String>,
 }
 
 /// The playground's root component.
 #[derive(Default)]
-pub struct App {
+pub(crate) struct App {
     model: Rc<RefCell<Model>>,
     revision: u64,
     drawn_at_ms: f64,

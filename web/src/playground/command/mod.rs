@@ -2,7 +2,7 @@
 //! and has no side effects.
 
 mod change;
-pub mod strong;
+pub(crate) mod strong;
 mod syntax;
 
 use std::collections::BTreeSet;
@@ -13,11 +13,11 @@ use quorate_sim::{Action, ClientOperation, RequestOptions};
 use crate::model::clients::CLIENTS;
 use crate::model::fault_tools::Tool;
 use crate::model::faults;
-pub use syntax::{CommandError, Context};
+pub(crate) use syntax::{CommandError, Context};
 use syntax::{fail, first_word, known, last_ttl, split_node};
 
 /// The commands with an example each, for the help.
-pub const EXAMPLES: [(&str, &str); 20] = [
+pub(crate) const EXAMPLES: [(&str, &str); 20] = [
     ("put cart milk, eggs", "write a value; alice: put … uses another client, … @B sends it to node B"),
     ("put cart milk ttl=10", "write a value that expires after 10 seconds"),
     ("get cart", "read it"),
@@ -44,7 +44,7 @@ pub const EXAMPLES: [(&str, &str); 20] = [
 ///
 /// # Errors
 /// Returns a message that explains the mistake and the correct form.
-pub fn parse(line: &str, context: &Context<'_>) -> Result<Vec<Action>, CommandError> {
+pub(crate) fn parse(line: &str, context: &Context<'_>) -> Result<Vec<Action>, CommandError> {
     let (client, line) = split_client(line.trim(), context)?;
     let (word, rest) = first_word(line);
     if let Some(change) = change::request(client, &word.to_lowercase(), rest, context) {
@@ -115,7 +115,7 @@ fn request(client: &str, word: &str, rest: &str, context: &Context<'_>) -> Resul
 ///
 /// # Errors
 /// Returns a message if the key or value is missing or invalid.
-pub fn operation(word: &str, rest: &str) -> Result<ClientOperation, CommandError> {
+pub(crate) fn operation(word: &str, rest: &str) -> Result<ClientOperation, CommandError> {
     let (key, value) = first_word(rest);
     if key.is_empty() {
         return fail(match word {

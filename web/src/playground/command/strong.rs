@@ -10,11 +10,11 @@ const UNCHANGED: &str = "if-unchanged";
 
 /// The options of a write.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Options {
+pub(crate) struct Options {
     /// True to reject the write if the key has changed since this client last saw it.
-    pub unchanged: bool,
+    pub(crate) unchanged: bool,
     /// The time to live in seconds.
-    pub ttl_s: Option<u64>,
+    pub(crate) ttl_s: Option<u64>,
 }
 
 /// Parses the text after `strong`. A write may end with `if-unchanged`, `@B` and `ttl=10`, in any order.
@@ -51,7 +51,7 @@ pub(super) fn request(client: &str, line: &str, context: &Context<'_>) -> Result
 ///
 /// # Errors
 /// Fails if the key or value is missing or invalid.
-pub fn operation(word: &str, rest: &str, options: Options) -> Result<StrongOperation, CommandError> {
+pub(crate) fn operation(word: &str, rest: &str, options: Options) -> Result<StrongOperation, CommandError> {
     let (key, value) = first_word(rest);
     if key.is_empty() {
         return fail(match word {

@@ -6,17 +6,17 @@ use crate::model::ttl;
 
 /// A parse error. No action was taken.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct CommandError(pub String);
+pub(crate) struct CommandError(pub(crate) String);
 
 /// The default client and node of a command, and the nodes that it may name.
 #[derive(Clone, Debug)]
-pub struct Context<'a> {
+pub(crate) struct Context<'a> {
     /// The client.
-    pub client: &'a str,
+    pub(crate) client: &'a str,
     /// The node that receives the request.
-    pub node: &'a NodeId,
+    pub(crate) node: &'a NodeId,
     /// All nodes.
-    pub nodes: &'a [NodeId],
+    pub(crate) nodes: &'a [NodeId],
 }
 
 pub(super) fn fail<T>(sentence: impl Into<String>) -> Result<T, CommandError> {

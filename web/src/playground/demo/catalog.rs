@@ -4,17 +4,17 @@ use super::file::Demo;
 use crate::model::syllabus::{self, DEMOS, Kind};
 
 /// The id and the file of each built-in demo, in the order of a course.
-pub const FILES: [(&str, &str); DEMOS.len()] = DEMOS;
+pub(crate) const FILES: [(&str, &str); DEMOS.len()] = DEMOS;
 
 /// Returns the file of a built-in demo.
 #[must_use]
-pub fn find(id: &str) -> Option<&'static str> {
+pub(crate) fn find(id: &str) -> Option<&'static str> {
     FILES.iter().find(|(name, _)| *name == id).map(|(_, text)| *text)
 }
 
 /// Returns the built-in demo that follows this one, with its id.
 #[must_use]
-pub fn after(id: &str) -> Option<(&'static str, Demo)> {
+pub(crate) fn after(id: &str) -> Option<(&'static str, Demo)> {
     let next = syllabus::after(Kind::Demo, id)?;
     Some((next, Demo::read(find(next)?).ok()?))
 }

@@ -6,26 +6,26 @@ use serde::Deserialize;
 use serde_json::Value;
 
 /// The index of the selected option of each control, by name.
-pub type Positions = BTreeMap<String, usize>;
+pub(crate) type Positions = BTreeMap<String, usize>;
 
 /// Something that the viewer can change.
 #[derive(Clone, Debug, PartialEq, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct Control {
+pub(crate) struct Control {
     /// Its label.
-    pub label: String,
+    pub(crate) label: String,
     /// Its options. Numbers make a slider, and anything else a row of buttons.
-    pub options: Vec<Choice>,
+    pub(crate) options: Vec<Choice>,
     /// The number or label of the default option; the first one if omitted.
-    pub default: Option<Value>,
+    pub(crate) default: Option<Value>,
     /// The name of a slider whose value this one may not exceed.
-    pub at_most: Option<String>,
+    pub(crate) at_most: Option<String>,
 }
 
 /// An option of a control.
 #[derive(Clone, Debug, PartialEq, Deserialize)]
 #[serde(untagged, expecting = "an option must be a whole number, or an object with `label` and `value`")]
-pub enum Choice {
+pub(crate) enum Choice {
     /// A position of a slider.
     Number(u64),
     /// A button.
@@ -40,7 +40,7 @@ pub enum Choice {
 impl Choice {
     /// Returns its name in the UI, in sentences and in URLs.
     #[must_use]
-    pub fn label(&self) -> String {
+    pub(crate) fn label(&self) -> String {
         match self {
             Self::Number(number) => number.to_string(),
             Self::Labelled { label, .. } => label.clone(),
@@ -59,13 +59,13 @@ impl Choice {
 impl Control {
     /// Returns true if it is shown as a slider.
     #[must_use]
-    pub fn is_slider(&self) -> bool {
+    pub(crate) fn is_slider(&self) -> bool {
         self.options.iter().all(|option| matches!(option, Choice::Number(_)))
     }
 
     /// Returns the index of the option with this label.
     #[must_use]
-    pub fn position_of(&self, label: &str) -> Option<usize> {
+    pub(crate) fn position_of(&self, label: &str) -> Option<usize> {
         self.options.iter().position(|option| option.label() == label)
     }
 

@@ -32,19 +32,19 @@ const RESERVED_NAMES: [&str; 2] = ["demo", "step"];
 #[serde(deny_unknown_fields)]
 pub struct Demo {
     /// Its title.
-    pub title: String,
+    pub(crate) title: String,
     /// The question that it answers, in one line.
     #[serde(default)]
-    pub summary: String,
+    pub(crate) summary: String,
     /// The ids of the lessons that practise its subject.
     #[serde(default)]
-    pub lessons: Vec<String>,
+    pub(crate) lessons: Vec<String>,
     /// The definition of each term that its sentences put in bold.
     #[serde(default)]
-    pub terms: BTreeMap<String, String>,
+    pub(crate) terms: BTreeMap<String, String>,
     /// Its controls, by name.
     #[serde(default)]
-    pub controls: BTreeMap<String, Control>,
+    pub(crate) controls: BTreeMap<String, Control>,
     #[serde(default)]
     setting: Option<Value>,
     steps: Vec<Value>,
@@ -53,36 +53,36 @@ pub struct Demo {
 /// A step, with the values of the controls filled in.
 #[derive(Clone, Debug, PartialEq, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct Step {
+pub(crate) struct Step {
     /// The view whose drawing is shown.
-    pub view: StageView,
+    pub(crate) view: StageView,
     /// The layers of the drawing; its defaults if omitted.
-    pub show: Option<BTreeSet<String>>,
+    pub(crate) show: Option<BTreeSet<String>>,
     /// The key that the drawing is about.
-    pub key: Option<Key>,
+    pub(crate) key: Option<Key>,
     /// The nodes that the drawing is about.
     #[serde(default)]
-    pub nodes: Vec<NodeId>,
+    pub(crate) nodes: Vec<NodeId>,
     /// The events that are picked and the points that are placed when it begins.
     #[serde(default)]
-    pub annotations: Annotations,
+    pub(crate) annotations: Annotations,
     /// The simulated time at the end of the step that is animated; all of it if omitted.
-    pub animate_ms: Option<u64>,
+    pub(crate) animate_ms: Option<u64>,
     /// The names of the controls that it offers.
     #[serde(default)]
-    pub controls: Vec<String>,
+    pub(crate) controls: Vec<String>,
     #[serde(default)]
     set: BTreeMap<String, Value>,
     #[serde(default)]
     run: Vec<Value>,
     /// Its sentence.
-    pub say: String,
+    pub(crate) say: String,
     /// The comparisons that make the sentence true.
     #[serde(default)]
-    pub check: Vec<String>,
+    pub(crate) check: Vec<String>,
     /// Sentences for other outcomes of the controls. The first whose conditions hold replaces `say` and `check`.
     #[serde(default)]
-    pub instead: Vec<Variant>,
+    pub(crate) instead: Vec<Variant>,
     pub(crate) question: Option<Question>,
     /// An instruction to act on the drawing or the controls.
     pub(crate) task: Option<String>,
@@ -100,20 +100,20 @@ enum FormerNumbers {
 
 /// One step of a demo, ready to be played.
 #[derive(Clone, Debug, PartialEq)]
-pub struct Scene {
+pub(crate) struct Scene {
     /// The index of the step.
-    pub index: usize,
+    pub(crate) index: usize,
     /// The step.
-    pub step: Step,
+    pub(crate) step: Step,
     /// The position of every control.
-    pub positions: Positions,
+    pub(crate) positions: Positions,
     /// The script of the whole demo for these positions.
-    pub script: Script,
+    pub(crate) script: Script,
 }
 
 /// Returns true if a text looks like a demo file, even an invalid one.
 #[must_use]
-pub fn is_demo(text: &str) -> bool {
+pub(crate) fn is_demo(text: &str) -> bool {
     text.contains("\"steps\"") && text.contains("\"say\"") && !text.contains("\"goal\"")
 }
 
@@ -152,7 +152,7 @@ impl Demo {
     ///
     /// # Errors
     /// Fails if the file is invalid with these values.
-    pub fn scene(&self, index: usize, chosen: &Positions) -> Result<Scene, String> {
+    pub(crate) fn scene(&self, index: usize, chosen: &Positions) -> Result<Scene, String> {
         let index = index.min(self.steps.len() - 1);
         let positions = self.positions(index, chosen);
         let filled = |json: &Value| self.filled(json, &positions);
@@ -184,7 +184,7 @@ impl Demo {
     /// Returns true if the step offers the control and gives it no value of its own, so that the viewer's choice in a
     /// neighbouring step carries over.
     #[must_use]
-    pub fn continues(&self, index: usize, control: &str) -> bool {
+    pub(crate) fn continues(&self, index: usize, control: &str) -> bool {
         self.steps.get(index).is_some_and(|step| offers(step, control) && step["set"][control].is_null())
     }
 

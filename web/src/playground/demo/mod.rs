@@ -3,19 +3,19 @@
 //! browser. The drawings are in `views`.
 
 pub(crate) mod address;
-pub mod catalog;
-pub mod control;
+pub(crate) mod catalog;
+pub(crate) mod control;
 pub mod file;
 #[cfg(not(target_arch = "wasm32"))]
 pub mod guidelines;
 pub(crate) mod handout;
 mod instruction;
-pub mod page;
-pub mod presenter;
+pub(crate) mod page;
+pub(crate) mod presenter;
 mod question;
 #[cfg(not(target_arch = "wasm32"))]
 pub mod rehearsal;
-pub mod sentence;
-pub mod session;
-pub mod source;
-pub mod url;
+pub(crate) mod sentence;
+pub(crate) mod session;
+pub(crate) mod source;
+pub(crate) mod url;

@@ -37,11 +37,11 @@ enum Phase {
 
 /// The sentence of a step.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Caption {
+pub(crate) struct Caption {
     /// Its parts.
-    pub phrases: Vec<Phrase>,
+    pub(crate) phrases: Vec<Phrase>,
     /// The reason why it is not true of the state, if it is not.
-    pub problem: Option<String>,
+    pub(crate) problem: Option<String>,
 }
 
 /// A demo that is being shown.
@@ -60,37 +60,37 @@ pub struct Presenter {
 impl Presenter {
     /// Creates a presenter that shows no step yet.
     #[must_use]
-    pub fn new(demo: Rc<Demo>) -> Self {
+    pub(crate) fn new(demo: Rc<Demo>) -> Self {
         Self { demo, scene: None, caption: Caption::default(), end: None, phase: Phase::Still, cue: 0, trees: None }
     }
 
     /// Returns the step that is shown or being computed.
     #[must_use]
-    pub const fn scene(&self) -> Option<&Scene> {
+    pub(crate) const fn scene(&self) -> Option<&Scene> {
         self.scene.as_ref()
     }
 
     /// Returns the sentence of the last step that was computed.
     #[must_use]
-    pub const fn caption(&self) -> &Caption {
+    pub(crate) const fn caption(&self) -> &Caption {
         &self.caption
     }
 
     /// Returns the time at which that step ends.
     #[must_use]
-    pub const fn end(&self) -> Option<Time> {
+    pub(crate) const fn end(&self) -> Option<Time> {
         self.end
     }
 
     /// Returns true while the model passes through states that must not be shown.
     #[must_use]
-    pub const fn is_preparing(&self) -> bool {
+    pub(crate) const fn is_preparing(&self) -> bool {
         matches!(self.phase, Phase::Computing { .. } | Phase::Rewinding { .. })
     }
 
     /// Returns true once the end of the step is shown.
     #[must_use]
-    pub const fn is_still(&self) -> bool {
+    pub(crate) const fn is_still(&self) -> bool {
         matches!(self.phase, Phase::Still)
     }
 
@@ -120,7 +120,7 @@ impl Presenter {
     ///
     /// # Errors
     /// Fails if the file is invalid with these control positions.
-    pub fn go(&mut self, index: usize, chosen: &Positions, animate: bool) -> Result<Vec<Command>, String> {
+    pub(crate) fn go(&mut self, index: usize, chosen: &Positions, animate: bool) -> Result<Vec<Command>, String> {
         let scene = self.demo.scene(index, chosen)?;
         let mut commands = Vec::new();
         if self.scene.as_ref().is_none_or(|shown| shown.script != scene.script) {
@@ -134,7 +134,7 @@ impl Presenter {
     }
 
     /// Applies an update from the simulator to the model.
-    pub fn absorb(&mut self, update: Update, model: &mut Model, now_ms: f64) -> Vec<Command> {
+    pub(crate) fn absorb(&mut self, update: Update, model: &mut Model, now_ms: f64) -> Vec<Command> {
         let progress = match &update {
             Update::Frame(frame) => frame.script.clone().filter(|progress| progress.cue == self.cue),
             Update::Clock(_) | Update::Shared(_) => None,
@@ -166,7 +166,7 @@ impl Presenter {
     }
 
     /// Advances the animation. A slow simulator gets fewer frames, not a backlog.
-    pub fn tick(&mut self, now_ms: f64) -> Option<Command> {
+    pub(crate) fn tick(&mut self, now_ms: f64) -> Option<Command> {
         let Phase::Animating { animation, began_ms, elapsed_ms, sought: sought @ None } = &mut self.phase else {
             return None;
         };

@@ -51,7 +51,7 @@ impl Rehearsal {
     ///
     /// # Errors
     /// Fails if the file is invalid with these control positions.
-    pub fn jump(&mut self, index: usize, chosen: &Positions) -> Result<(), String> {
+    pub(crate) fn jump(&mut self, index: usize, chosen: &Positions) -> Result<(), String> {
         let commands = self.presenter.go(index, chosen, false)?;
         self.send(commands);
         Ok(())
@@ -90,7 +90,7 @@ impl Rehearsal {
     ///
     /// # Errors
     /// Fails if the file is invalid with one of them.
-    pub fn combinations(&self, index: usize) -> Result<BTreeSet<Positions>, String> {
+    pub(crate) fn combinations(&self, index: usize) -> Result<BTreeSet<Positions>, String> {
         let mut all = vec![Positions::new()];
         for name in self.demo.scene(index, &Positions::new())?.step.controls {
             let with = |chosen: &Positions, at| chosen.clone().into_iter().chain([(name.clone(), at)]).collect();
@@ -102,7 +102,7 @@ impl Rehearsal {
 
     /// Describes what is wrong with the step on display.
     #[must_use]
-    pub fn problems(&self) -> Vec<String> {
+    pub(crate) fn problems(&self) -> Vec<String> {
         let mut problems = Vec::from_iter(self.presenter.caption().problem.clone());
         for (screen, size, font_min) in SCREENS {
             let found = layout_problems(&self.sheet(size).list, size.width, size.height, font_min);

@@ -10,31 +10,31 @@ use crate::views::common::drawing::Facts;
 /// A sentence for one outcome of a step.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct Variant {
+pub(crate) struct Variant {
     /// The comparisons that must all hold for it to be chosen.
     #[serde(rename = "if")]
-    pub conditions: Vec<String>,
+    pub(crate) conditions: Vec<String>,
     /// The sentence.
-    pub say: String,
+    pub(crate) say: String,
     /// Further comparisons that make it true.
     #[serde(default)]
-    pub check: Vec<String>,
+    pub(crate) check: Vec<String>,
 }
 
 /// A part of a sentence.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Phrase {
+pub(crate) struct Phrase {
     /// The text.
-    pub text: String,
+    pub(crate) text: String,
     /// Its definition, if it is a term.
-    pub definition: Option<String>,
+    pub(crate) definition: Option<String>,
 }
 
 /// Fills in the facts of a sentence and splits it at its terms. Facts are never read as markup.
 ///
 /// # Errors
 /// Fails if it quotes a fact that the state does not have.
-pub fn phrases(text: &str, facts: &Facts, terms: &BTreeMap<String, String>) -> Result<Vec<Phrase>, String> {
+pub(crate) fn phrases(text: &str, facts: &Facts, terms: &BTreeMap<String, String>) -> Result<Vec<Phrase>, String> {
     let phrase = |(index, part): (usize, &str)| {
         let definition = entry(part, terms).filter(|_| index % 2 == 1).map(|(_, definition)| definition.clone());
         Ok(Phrase { text: fill(part, facts)?, definition })
@@ -75,7 +75,7 @@ fn fill(text: &str, facts: &Facts) -> Result<String, String> {
 ///
 /// # Errors
 /// Fails if it is malformed, or quotes a fact that the state does not have.
-pub fn holds(comparison: &str, facts: &Facts) -> Result<bool, String> {
+pub(crate) fn holds(comparison: &str, facts: &Facts) -> Result<bool, String> {
     const OPERATORS: [&str; 8] = [" == ", " != ", " <= ", " >= ", " < ", " > ", " has ", " lacks "];
     let (operator, (left, right)) = OPERATORS
         .iter()

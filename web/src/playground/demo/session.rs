@@ -27,7 +27,7 @@ use crate::views::stage::Stage;
 pub(crate) const REFRESH_MS: u32 = 100;
 
 /// An event that a page passes on to its session.
-pub enum SessionMsg {
+pub(crate) enum SessionMsg {
     /// A message from the simulator; `None` if it has failed.
     Response(Option<Box<Response>>),
     /// A request for the simulator.

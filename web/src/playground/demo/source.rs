@@ -24,7 +24,7 @@ thread_local! {
 
 /// Stores the text of a file that the user opened, and returns the link to it.
 #[must_use]
-pub fn keep_local(text: String) -> DemoLink {
+pub(crate) fn keep_local(text: String) -> DemoLink {
     keep(LOCAL_KEY, &text);
     LOCAL_TEXT.set(Some(text));
     DemoLink::to(LOCAL)
@@ -34,7 +34,7 @@ pub fn keep_local(text: String) -> DemoLink {
 ///
 /// # Errors
 /// Fails with a message that names the cause and the fix.
-pub async fn load(source: &str) -> Result<Demo, String> {
+pub(crate) async fn load(source: &str) -> Result<Demo, String> {
     let text = match catalog::find(source) {
         Some(text) => text.to_owned(),
         None if source == LOCAL => LOCAL_TEXT.with_borrow(Clone::clone).or_else(|| kept(LOCAL_KEY)).ok_or(

@@ -10,25 +10,25 @@ const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'_').remove(b'
 
 /// The parameters of a demo URL.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct DemoLink {
+pub(crate) struct DemoLink {
     /// The id of a built-in demo, or the path of a file.
-    pub source: String,
+    pub(crate) source: String,
     /// The index of the step. The URL counts from 1, and the summary follows the last step.
-    pub step: usize,
+    pub(crate) step: usize,
     /// The label of the selected option of each control that the viewer has changed.
-    pub controls: BTreeMap<String, String>,
+    pub(crate) controls: BTreeMap<String, String>,
 }
 
 impl DemoLink {
     /// Returns the link to the first step of a demo.
     #[must_use]
-    pub fn to(source: &str) -> Self {
+    pub(crate) fn to(source: &str) -> Self {
         Self { source: source.into(), ..Self::default() }
     }
 
     /// Parses a URL fragment. Returns `None` if it names no demo.
     #[must_use]
-    pub fn read(fragment: &str) -> Option<Self> {
+    pub(crate) fn read(fragment: &str) -> Option<Self> {
         let parameters = fragment.trim_start_matches('#').split('&').filter_map(|part| part.split_once('='));
         let decoded = |value| percent_decode_str(value).decode_utf8_lossy().into_owned();
         let mut controls: BTreeMap<_, _> = parameters.map(|(name, value)| (name.to_owned(), decoded(value))).collect();

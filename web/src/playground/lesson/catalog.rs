@@ -2,31 +2,31 @@
 
 /// A lesson in the list.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Entry {
+pub(crate) struct Entry {
     /// The id used in URLs.
-    pub id: &'static str,
+    pub(crate) id: &'static str,
     /// The title.
-    pub title: &'static str,
+    pub(crate) title: &'static str,
     /// The task.
-    pub task: &'static str,
+    pub(crate) task: &'static str,
     /// The typical duration, in minutes.
-    pub minutes: u8,
+    pub(crate) minutes: u8,
 }
 
 /// A group of lessons on one topic.
-pub struct Group {
+pub(crate) struct Group {
     /// The topic.
-    pub title: &'static str,
+    pub(crate) title: &'static str,
     /// The id of the demo that explains it.
-    pub demo: &'static str,
+    pub(crate) demo: &'static str,
     /// The lessons.
-    pub lessons: &'static [Entry],
+    pub(crate) lessons: &'static [Entry],
 }
 
 impl Group {
     /// Returns the URL fragment of its demo.
     #[must_use]
-    pub fn demo_address(&self) -> String {
+    pub(crate) fn demo_address(&self) -> String {
         format!("#demo={}", self.demo)
     }
 }
@@ -36,7 +36,7 @@ const fn entry(id: &'static str, title: &'static str, task: &'static str, minute
 }
 
 /// The built-in lessons, in the order of the course.
-pub const GROUPS: [Group; 9] = [
+pub(crate) const GROUPS: [Group; 9] = [
     Group {
         title: "Consistent hashing",
         demo: "consistent-hashing",
@@ -116,18 +116,18 @@ pub const GROUPS: [Group; 9] = [
 ];
 
 /// Returns the built-in lessons in order.
-pub fn all() -> impl Iterator<Item = &'static Entry> {
+pub(crate) fn all() -> impl Iterator<Item = &'static Entry> {
     GROUPS.iter().flat_map(|group| group.lessons)
 }
 
 /// Returns the zero-based index of a built-in lesson.
 #[must_use]
-pub fn place(id: &str) -> Option<usize> {
+pub(crate) fn place(id: &str) -> Option<usize> {
     all().position(|entry| entry.id == id)
 }
 
 /// Returns the group of a built-in lesson.
 #[must_use]
-pub fn group_of(id: &str) -> Option<&'static Group> {
+pub(crate) fn group_of(id: &str) -> Option<&'static Group> {
     GROUPS.iter().find(|group| group.lessons.iter().any(|entry| entry.id == id))
 }

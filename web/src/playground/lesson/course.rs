@@ -14,7 +14,7 @@ use crate::text::format;
 
 /// The source of the actions in the current run.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum ActionSource {
+pub(crate) enum ActionSource {
     /// The learner.
     #[default]
     Own,
@@ -38,34 +38,34 @@ struct Replay {
 
 /// The result of replaying one choice of a quiz.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Answer {
+pub(crate) struct Answer {
     /// The index of the choice.
-    pub choice: usize,
+    pub(crate) choice: usize,
     /// The replayed branch.
-    pub branch: u32,
+    pub(crate) branch: u32,
     /// The response that the client received in that branch.
-    pub response: String,
+    pub(crate) response: String,
 }
 
 /// A lesson in progress.
 #[derive(Clone, Debug, PartialEq)]
-pub struct Course {
+pub(crate) struct Course {
     /// The lesson.
-    pub handout: Rc<Handout>,
+    pub(crate) handout: Rc<Handout>,
     /// The URL parameters, which select the parts to show.
-    pub invitation: LessonLink,
+    pub(crate) invitation: LessonLink,
     /// The source of the actions.
-    pub source: ActionSource,
+    pub(crate) source: ActionSource,
     /// The number of tips revealed.
-    pub tips: usize,
+    pub(crate) tips: usize,
     /// The learner's progress; `None` while another run is shown.
-    pub view: Option<LessonView>,
+    pub(crate) view: Option<LessonView>,
     /// The results of the choices replayed so far.
-    pub answers: Vec<Answer>,
+    pub(crate) answers: Vec<Answer>,
     /// The selected choice.
-    pub choice: Option<usize>,
+    pub(crate) choice: Option<usize>,
     /// True if the learner has paused playback. Actions then do not resume it.
-    pub is_held: bool,
+    pub(crate) is_held: bool,
     replay: Option<Replay>,
     /// True until the first frame of this attempt arrives.
     is_loading: bool,
@@ -75,7 +75,7 @@ pub struct Course {
 
 /// The effect of a frame on the lesson.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum FrameEffect {
+pub(crate) enum FrameEffect {
     /// Nothing beyond the updated view.
     None,
     /// The goal has just been reached.
@@ -89,7 +89,7 @@ pub enum FrameEffect {
 impl Course {
     /// Starts a lesson. `after` is the current run number and jump count.
     #[must_use]
-    pub fn new(handout: Handout, invitation: LessonLink, after: (u32, u32)) -> Self {
+    pub(crate) fn new(handout: Handout, invitation: LessonLink, after: (u32, u32)) -> Self {
         Self {
             handout: Rc::new(handout),
             invitation,
@@ -106,44 +106,44 @@ impl Course {
     }
 
     /// Starts another attempt. Revealed tips stay visible.
-    pub fn try_again(&mut self, source: ActionSource, after: (u32, u32)) {
+    pub(crate) fn try_again(&mut self, source: ActionSource, after: (u32, u32)) {
         (self.source, self.after, self.view) = (source, after, None);
         (self.answers, self.choice, self.replay) = (Vec::new(), None, None);
         (self.is_held, self.is_loading) = (false, true);
     }
 
     /// Reveals the next tip.
-    pub fn reveal_tip(&mut self) {
+    pub(crate) fn reveal_tip(&mut self) {
         self.tips = (self.tips + 1).min(self.handout.tips.len());
     }
 
     /// Returns the proof that the goal was reached, if it was.
     #[must_use]
-    pub fn reached(&self) -> Option<&ReachedView> {
+    pub(crate) fn reached(&self) -> Option<&ReachedView> {
         self.view.as_ref().and_then(|view| view.reached.as_ref())
     }
 
     /// Returns true if an action should resume playback.
     #[must_use]
-    pub fn resumes_on_action(&self) -> bool {
+    pub(crate) fn resumes_on_action(&self) -> bool {
         !self.is_held && self.is_shown() && self.reached().is_none()
     }
 
     /// Returns true until the cluster for this attempt is ready.
     #[must_use]
-    pub const fn is_loading(&self) -> bool {
+    pub(crate) const fn is_loading(&self) -> bool {
         self.is_loading
     }
 
     /// Returns true if the lesson is shown, and has not been replaced by a later run.
     #[must_use]
-    pub const fn is_shown(&self) -> bool {
+    pub(crate) const fn is_shown(&self) -> bool {
         self.is_loading || self.view.is_some()
     }
 
     /// Returns the screen reader text: the goal and its status.
     #[must_use]
-    pub fn spoken(&self) -> String {
+    pub(crate) fn spoken(&self) -> String {
         let Some(view) = &self.view else { return String::new() };
         match (&view.reached, &view.near) {
             (Some(reached), _) => format!("{}. {} {}", self.handout.solved, reached.said, self.cost()),
@@ -154,7 +154,7 @@ impl Course {
 
     /// Returns the cost of the solution, such as "3 actions, 1 tip".
     #[must_use]
-    pub fn cost(&self) -> String {
+    pub(crate) fn cost(&self) -> String {
         let actions = format::count(self.view.as_ref().map_or(0, |view| view.deeds), "action");
         match (self.source, self.tips) {
             (ActionSource::Own, 0) => format!("{actions}, no tips"),
@@ -165,7 +165,7 @@ impl Course {
     }
 
     /// Updates the lesson from a frame.
-    pub fn handle_frame(&mut self, frame: &Frame) -> FrameEffect {
+    pub(crate) fn handle_frame(&mut self, frame: &Frame) -> FrameEffect {
         let playback = frame.playback;
         if let Some(replay) = self.replay {
             return self.handle_replay_frame(frame, replay);
@@ -180,7 +180,7 @@ impl Course {
     }
 
     /// Starts waiting for the replay of the learner's actions with other quorums. `home` is the learner's branch.
-    pub fn await_replay(&mut self, choice: usize, home: u32, until: Time) {
+    pub(crate) fn await_replay(&mut self, choice: usize, home: u32, until: Time) {
         self.replay = Some(Replay { choice, home, branch: None, until });
     }
 
@@ -202,7 +202,7 @@ impl Course {
 
     /// Returns the result for the selected choice. Choices with the same settings share one replay.
     #[must_use]
-    pub fn answer(&self) -> Option<&Answer> {
+    pub(crate) fn answer(&self) -> Option<&Answer> {
         let run = |choice: usize| {
             let choice = self.handout.bet.as_ref()?.choices.get(choice).filter(|choice| choice.is_played())?;
             Some((choice.quorums, choice.leaders_ask))

@@ -15,77 +15,77 @@ use crate::model::focus::Focus;
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Handout {
     /// The id used in URLs.
-    pub id: String,
+    pub(crate) id: String,
     /// The title in the list.
-    pub title: String,
+    pub(crate) title: String,
     /// The task.
-    pub task: String,
+    pub(crate) task: String,
     /// The description of the situation.
-    pub told: String,
+    pub(crate) told: String,
     /// The goal.
-    pub goal: String,
+    pub(crate) goal: String,
     /// The tips for a learner who is stuck.
-    pub tips: Vec<String>,
+    pub(crate) tips: Vec<String>,
     /// The tools that the learner may use.
-    pub tools: Vec<LessonTool>,
+    pub(crate) tools: Vec<LessonTool>,
     /// The key that the lesson is about.
-    pub key: Option<Key>,
+    pub(crate) key: Option<Key>,
     /// True if clients use strong keys.
-    pub is_strong: bool,
+    pub(crate) is_strong: bool,
     /// The view that the lesson opens.
-    pub view: StageView,
+    pub(crate) view: StageView,
     /// The layers of that view to show; `None` shows its defaults.
-    pub layers: Option<Vec<String>>,
+    pub(crate) layers: Option<Vec<String>>,
     /// The nodes that the view is about.
-    pub nodes: Vec<NodeId>,
+    pub(crate) nodes: Vec<NodeId>,
     /// The kinds of traffic to show; `None` shows all.
-    pub traffic: Option<Vec<Traffic>>,
+    pub(crate) traffic: Option<Vec<Traffic>>,
     /// The cluster's setting.
-    pub setting: Setting,
+    pub(crate) setting: Setting,
     /// The moment at which the learner takes over.
-    pub begin: Time,
+    pub(crate) begin: Time,
     /// The title once the goal is reached.
-    pub solved: String,
+    pub(crate) solved: String,
     /// The takeaway, shown once the goal is reached.
-    pub insight: String,
+    pub(crate) insight: String,
     /// The follow-up question about the learner's run.
-    pub bet: Option<Question>,
+    pub(crate) bet: Option<Question>,
     /// The encoded command that starts the lesson.
-    pub opening: Vec<u8>,
+    pub(crate) opening: Vec<u8>,
     /// The encoded command that plays the stored solution.
-    pub demonstration: Vec<u8>,
+    pub(crate) demonstration: Vec<u8>,
     /// The setting that the stored solution switches to, if any.
-    pub chosen: Option<Setting>,
+    pub(crate) chosen: Option<Setting>,
     /// The contents of the lesson's file; `None` for a built-in lesson.
-    pub source: Option<String>,
+    pub(crate) source: Option<String>,
 }
 
 /// A what-if question about the learner's run with other quorums.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Question {
+pub(crate) struct Question {
     /// The question.
-    pub ask: String,
+    pub(crate) ask: String,
     /// The choices.
-    pub choices: Vec<Choice>,
+    pub(crate) choices: Vec<Choice>,
 }
 
 /// One option of a question.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Choice {
+pub(crate) struct Choice {
     /// The label.
-    pub label: String,
+    pub(crate) label: String,
     /// The quorums R and W to replay the run with.
-    pub quorums: Option<[u8; 2]>,
+    pub(crate) quorums: Option<[u8; 2]>,
     /// True if, in the replay, the leader confirms its leadership with a majority before it serves a read.
-    pub leaders_ask: bool,
+    pub(crate) leaders_ask: bool,
     /// The explanation shown for this option.
-    pub answer: String,
+    pub(crate) answer: String,
 }
 
 impl Choice {
     /// Returns true if this option is answered by a replay.
     #[must_use]
-    pub const fn is_played(&self) -> bool {
+    pub(crate) const fn is_played(&self) -> bool {
         self.quorums.is_some() || self.leaders_ask
     }
 }
@@ -93,7 +93,7 @@ impl Choice {
 impl Handout {
     /// Builds the handout for a lesson.
     #[must_use]
-    pub fn of(lesson: &Lesson, source: Option<String>) -> Self {
+    pub(crate) fn of(lesson: &Lesson, source: Option<String>) -> Self {
         let chosen = lesson.run_of(&lesson.solution, lesson.chosen);
         let demonstration = learn(lesson, steps_of(lesson, &chosen), lesson.begin);
         Self {
@@ -136,13 +136,13 @@ impl Handout {
 
     /// Returns true if the learner may use a tool.
     #[must_use]
-    pub fn allows(&self, tool: LessonTool) -> bool {
+    pub(crate) fn allows(&self, tool: LessonTool) -> bool {
         self.tools.contains(&tool)
     }
 
     /// Returns the focus while `view` is on the stage. The layers and nodes apply only to the lesson's own view.
     #[must_use]
-    pub fn focus(&self, view: StageView) -> Focus {
+    pub(crate) fn focus(&self, view: StageView) -> Focus {
         let (traffic, tools) = (self.traffic.clone(), Some(self.tools.clone()));
         let focus = Focus { traffic, tools, is_strong: self.is_strong, ..Focus::default() };
         if view != self.view {
@@ -177,6 +177,6 @@ fn learn(lesson: &Lesson, timed_actions: Vec<Step>, moment: Time) -> Vec<u8> {
 
 /// Encodes the command that replays the learner's steps up to `moment`.
 #[must_use]
-pub fn replay(lesson: &Lesson, run: &Schedule, moment: Time) -> Vec<u8> {
+pub(crate) fn replay(lesson: &Lesson, run: &Schedule, moment: Time) -> Vec<u8> {
     learn(lesson, steps_of(lesson, run), moment)
 }

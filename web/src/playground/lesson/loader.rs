@@ -9,7 +9,7 @@ use crate::model::syllabus::LESSONS;
 ///
 /// # Errors
 /// Fails if no lesson has this id.
-pub fn find(id: &str) -> Result<Lesson, String> {
+pub(crate) fn find(id: &str) -> Result<Lesson, String> {
     match LESSONS.iter().find(|(name, _)| *name == id) {
         Some((_, text)) => read(text),
         None => Err(format!(
@@ -21,7 +21,7 @@ pub fn find(id: &str) -> Result<Lesson, String> {
 
 /// Returns true if a text looks like a lesson file, even an incomplete one.
 #[must_use]
-pub fn is_lesson(text: &str) -> bool {
+pub(crate) fn is_lesson(text: &str) -> bool {
     text.contains("\"goal\"") && text.contains("\"hints\"")
 }
 
@@ -29,7 +29,7 @@ pub fn is_lesson(text: &str) -> bool {
 ///
 /// # Errors
 /// Fails with a message that names the problem and its location.
-pub fn read(text: &str) -> Result<Lesson, String> {
+pub(crate) fn read(text: &str) -> Result<Lesson, String> {
     let lesson: Lesson =
         serde_json::from_str(text).map_err(|error| format!("This lesson cannot be read: {error}. Fix the file."))?;
     lesson.check().map_err(|error| format!("This lesson cannot be played: {error}."))?;

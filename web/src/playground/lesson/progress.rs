@@ -9,12 +9,12 @@ const STORAGE_KEY: &str = "quorate.lessons";
 
 /// The solved lessons, each with its lowest action count.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Progress(BTreeMap<String, u32>);
+pub(crate) struct Progress(BTreeMap<String, u32>);
 
 impl Progress {
     /// Loads the progress saved by an earlier visit.
     #[must_use]
-    pub fn kept() -> Self {
+    pub(crate) fn kept() -> Self {
         Self::read(&browser::kept(STORAGE_KEY).unwrap_or_default())
     }
 
@@ -30,12 +30,12 @@ impl Progress {
 
     /// Returns the lowest action count that solved a lesson, or `None` if it is unsolved.
     #[must_use]
-    pub fn actions(&self, id: &str) -> Option<u32> {
+    pub(crate) fn actions(&self, id: &str) -> Option<u32> {
         self.0.get(id).copied()
     }
 
     /// Records a solution.
-    pub fn solve(&mut self, id: &str, actions: u32) {
+    pub(crate) fn solve(&mut self, id: &str, actions: u32) {
         // Another tab may have changed it.
         *self = Self::kept();
         self.0.entry(id.to_owned()).and_modify(|fewest| *fewest = actions.min(*fewest)).or_insert(actions);
@@ -43,7 +43,7 @@ impl Progress {
     }
 
     /// Clears all progress.
-    pub fn forget(&mut self) {
+    pub(crate) fn forget(&mut self) {
         self.0.clear();
         browser::keep(STORAGE_KEY, "");
     }

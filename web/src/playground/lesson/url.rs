@@ -7,27 +7,27 @@ const SOLUTION: &str = "solution";
 
 /// The parameters of a lesson URL.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct LessonLink {
+pub(crate) struct LessonLink {
     /// The lesson's id.
-    pub id: String,
+    pub(crate) id: String,
     /// True to hide the tips.
-    pub without_tips: bool,
+    pub(crate) without_tips: bool,
     /// True to hide the other lessons.
-    pub alone: bool,
+    pub(crate) alone: bool,
     /// A solution's run, as encoded by `share`.
-    pub solution: Option<String>,
+    pub(crate) solution: Option<String>,
 }
 
 impl LessonLink {
     /// Returns the default parameters for a lesson.
     #[must_use]
-    pub fn to(id: &str) -> Self {
+    pub(crate) fn to(id: &str) -> Self {
         Self { id: id.into(), ..Self::default() }
     }
 
     /// Parses a URL fragment. Returns `None` if it names no lesson.
     #[must_use]
-    pub fn read(text: &str) -> Option<Self> {
+    pub(crate) fn read(text: &str) -> Option<Self> {
         let text = text.strip_prefix('#').unwrap_or(text);
         let field = |name: &str| text.split('&').find_map(|part| part.strip_prefix(name)?.strip_prefix('='));
         Some(Self {

@@ -7,7 +7,7 @@ use crate::model::Selection;
 
 /// The action of a palette entry.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Taken {
+pub(crate) enum Taken {
     /// Triggers a shortcut.
     Shortcut(Shortcut),
     /// Selects something for the inspector.
@@ -20,11 +20,11 @@ pub enum Taken {
 
 /// A palette entry.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Offer {
+pub(crate) struct Offer {
     /// The title.
-    pub title: String,
+    pub(crate) title: String,
     /// The keys of the equivalent shortcut.
-    pub keys: &'static str,
+    pub(crate) keys: &'static str,
     /// The action.
-    pub taken: Taken,
+    pub(crate) taken: Taken,
 }

@@ -16,14 +16,14 @@ use crate::playground::command::{self, Context};
 use crate::playground::demo::catalog;
 use crate::text::format;
 use concepts::{CONCEPTS, Concept};
-pub use entry::{Offer, Taken};
+pub(crate) use entry::{Offer, Taken};
 
 /// Maximum number of results shown.
 const OFFERS_MAX: usize = 9;
 
 /// Returns the entries that match the query, best first.
 #[must_use]
-pub fn find(typed: &str, model: &Model) -> Vec<Offer> {
+pub(crate) fn find(typed: &str, model: &Model) -> Vec<Offer> {
     let (line, typed) = (line(typed.trim(), model), typed.trim().to_lowercase());
     let ranked = |(names, offer): (&str, Offer)| Some((rank(&offer.title.to_lowercase(), names, &typed)?, offer));
     let mut found: Vec<_> = everything(model).into_iter().filter_map(ranked).collect();

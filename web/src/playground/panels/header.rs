@@ -12,16 +12,16 @@ use crate::views::common::msg::ViewMsg;
 
 /// The header's properties.
 #[derive(Clone, PartialEq, Properties)]
-pub struct Props {
+pub(crate) struct Props {
     /// The model to show.
-    pub snapshot: Snapshot,
+    pub(crate) snapshot: Snapshot,
     /// The callback for user actions.
-    pub tell: Dispatch,
+    pub(crate) tell: Dispatch,
 }
 
 /// Renders the header.
 #[component]
-pub fn Header(props: &Props) -> Html {
+pub(crate) fn Header(props: &Props) -> Html {
     let model = props.snapshot.model.borrow();
     let does = |shortcut| props.tell.reform(move |_: MouseEvent| Msg::Shortcut(shortcut));
     html! {

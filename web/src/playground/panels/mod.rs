@@ -5,6 +5,6 @@ mod checkbox;
 pub mod controls;
 pub mod dialogs;
 pub mod header;
-pub mod lesson;
-pub mod playback;
+pub(crate) mod lesson;
+pub(crate) mod playback;
 pub mod props;

@@ -7,9 +7,9 @@ use crate::playground::msg::Dispatch;
 
 /// The properties that most panels share.
 #[derive(Clone, PartialEq, Properties)]
-pub struct PanelProps {
+pub(crate) struct PanelProps {
     /// The model to show.
-    pub snapshot: Snapshot,
+    pub(crate) snapshot: Snapshot,
     /// The callback for user actions.
-    pub tell: Dispatch,
+    pub(crate) tell: Dispatch,
 }

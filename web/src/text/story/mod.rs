@@ -16,7 +16,7 @@ use quorate_core::time::Time;
 use quorate_sim::{Action, CrashEffect, DiskFault, LayoutChange, MessageFault};
 
 use crate::text::format;
-pub use rate_limit::PAUSE;
+pub(crate) use rate_limit::PAUSE;
 use rate_limit::{Rank, Streaks};
 
 /// Maximum number of lines kept of each kind.
@@ -24,7 +24,7 @@ const LINES_MAX: usize = 200;
 
 /// The tone of a line.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Tone {
+pub(crate) enum Tone {
     /// An action applied to the cluster.
     Action,
     /// Something went wrong.
@@ -37,22 +37,22 @@ pub enum Tone {
 
 /// One sentence.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Line {
+pub(crate) struct Line {
     /// The sequence number within the run, starting at 1.
-    pub number: u64,
+    pub(crate) number: u64,
     /// The time of the event.
-    pub at: Time,
+    pub(crate) at: Time,
     /// The sentence.
-    pub text: String,
+    pub(crate) text: String,
     /// The tone.
-    pub tone: Tone,
+    pub(crate) tone: Tone,
     /// The event that it describes; `None` for an action.
-    pub event: Option<EventId>,
+    pub(crate) event: Option<EventId>,
 }
 
 /// The lines of a run so far.
 #[derive(Clone, Debug, Default)]
-pub struct Story {
+pub(crate) struct Story {
     lines: VecDeque<Line>,
     /// The steps of individual requests, of which there may be hundreds a second.
     requests: VecDeque<Line>,
@@ -65,20 +65,20 @@ pub struct Story {
 
 impl Story {
     /// Returns the important lines, newest first.
-    pub fn newest_first(&self) -> impl Iterator<Item = &Line> {
+    pub(crate) fn newest_first(&self) -> impl Iterator<Item = &Line> {
         self.lines.iter().rev()
     }
 
     /// Returns all lines, including those of individual requests, newest first.
     #[must_use]
-    pub fn with_requests(&self) -> Vec<&Line> {
+    pub(crate) fn with_requests(&self) -> Vec<&Line> {
         let mut all: Vec<_> = self.lines.iter().chain(&self.requests).collect();
         all.sort_unstable_by_key(|line| std::cmp::Reverse(line.number));
         all
     }
 
     /// Adds a line for an event, unless it is routine traffic or a duplicate.
-    pub fn add_event(&mut self, event: &Event) {
+    pub(crate) fn add_event(&mut self, event: &Event) {
         let Some((text, tone)) = self.sentence(event) else { return };
         let matters = match Rank::of(&event.kind) {
             Rank::Matters => true,
@@ -89,7 +89,7 @@ impl Story {
     }
 
     /// Drops everything from `at` onwards, which is about to be replayed.
-    pub fn forget_from(&mut self, at: Time) {
+    pub(crate) fn forget_from(&mut self, at: Time) {
         self.lines.retain(|line| line.at < at);
         self.requests.retain(|line| line.at < at);
         self.streaks.forget_from(at);
@@ -98,7 +98,7 @@ impl Story {
     }
 
     /// Adds a line for an action.
-    pub fn add_action(&mut self, at: Time, text: String) {
+    pub(crate) fn add_action(&mut self, at: Time, text: String) {
         self.push(true, Line { number: 0, at, text, tone: Tone::Action, event: None });
     }
 
@@ -223,7 +223,7 @@ fn group(node: &NodeId, kind: &EventKind) -> Option<(String, Tone)> {
 
 /// Describes an event without deduplication. Returns `None` for routine traffic.
 #[must_use]
-pub fn alone(event: &Event) -> Option<String> {
+pub(crate) fn alone(event: &Event) -> Option<String> {
     Story::default().sentence(event).map(|(text, _)| text)
 }
 
@@ -269,7 +269,7 @@ fn describe_layout_change(node: &NodeId, change: &LayoutChange) -> String {
 
 /// Describes an action. Returns `None` if the resulting event describes it.
 #[must_use]
-pub fn describe_action(action: &Action) -> Option<String> {
+pub(crate) fn describe_action(action: &Action) -> Option<String> {
     match action {
         Action::Crash { node, disk: CrashEffect::Lost } => Some(format!("you wiped {node}’s disk")),
         Action::Crash { node, disk: CrashEffect::RolledBack } => {

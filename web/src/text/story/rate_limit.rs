@@ -9,7 +9,7 @@ use quorate_core::id::NodeId;
 use quorate_core::time::Time;
 
 /// The pause after which the same topic is reported again.
-pub const PAUSE: Duration = Duration::from_secs(10);
+pub(crate) const PAUSE: Duration = Duration::from_secs(10);
 /// A streak keeps one timestamp per interval of this length, which is enough to know when it ended.
 const GRAIN: Duration = Duration::from_secs(1);
 /// Maximum number of timestamps kept per topic.

@@ -24,16 +24,16 @@ const COUNTED_STEP_MS: f64 = 50.0;
 
 /// The content of a canvas at one time.
 #[derive(Clone, Debug, Default)]
-pub struct CanvasContent {
+pub(crate) struct CanvasContent {
     /// The draw list.
-    pub list: DrawList,
+    pub(crate) list: DrawList,
     /// True if messages are aggregated, because they are too fast or too many to follow.
-    pub flow: bool,
+    pub(crate) flow: bool,
 }
 
 /// The function that computes the content of a canvas.
 #[derive(Clone, Copy)]
-pub enum Subject {
+pub(crate) enum Subject {
     /// A view that moves with time. The arguments are the size of the canvas and the time to show.
     Animated(fn(&Model, (f64, f64), Time) -> CanvasContent),
     /// One of the shared drawings.
@@ -52,24 +52,24 @@ impl PartialEq for Subject {
 
 /// The properties of a canvas.
 #[derive(Clone, PartialEq, Properties)]
-pub struct Props {
+pub(crate) struct Props {
     /// The content.
-    pub subject: Subject,
+    pub(crate) subject: Subject,
     /// The model to draw.
-    pub snapshot: Snapshot,
+    pub(crate) snapshot: Snapshot,
     /// The number of theme changes so far.
-    pub theme: u32,
+    pub(crate) theme: u32,
     /// True if the user prefers reduced motion.
-    pub reduced_motion: bool,
+    pub(crate) reduced_motion: bool,
     /// Called with the size in pixels.
-    pub on_size: Callback<(f64, f64)>,
+    pub(crate) on_size: Callback<(f64, f64)>,
     /// Called with each sheet that is painted.
     #[prop_or_default]
-    pub on_sheet: Callback<Sheet>,
+    pub(crate) on_sheet: Callback<Sheet>,
 }
 
 /// An event of a canvas.
-pub enum Msg {
+pub(crate) enum Msg {
     /// An animation frame, with the browser's time in milliseconds.
     Tick(f64),
     /// The canvas was resized.
@@ -80,7 +80,7 @@ pub enum Msg {
 
 /// A canvas that shows the model.
 #[derive(Default)]
-pub struct Canvas {
+pub(crate) struct Canvas {
     node: NodeRef,
     painter: Option<Painter>,
     size: (f64, f64),

@@ -13,21 +13,21 @@ use crate::render::area::Area;
 use crate::render::draw_list::Point;
 
 /// A function that draws the model on a canvas, as it is at a time between two frames.
-pub type Draw = fn(&Model, Size, Time) -> Sheet;
+pub(crate) type Draw = fn(&Model, Size, Time) -> Sheet;
 
 /// A picture of one idea, computed from the cluster's state and events.
 #[derive(Clone, Copy)]
-pub struct Drawing {
+pub(crate) struct Drawing {
     /// Draws it. The whole canvas is its own.
-    pub draw: Draw,
+    pub(crate) draw: Draw,
     /// True if it moves with simulated time, and must be painted on every animation frame.
-    pub is_animated: bool,
+    pub(crate) is_animated: bool,
     /// Its optional parts.
-    pub layers: &'static [Layer],
+    pub(crate) layers: &'static [Layer],
     /// Computes the facts that a demo's sentences can quote and check.
-    pub facts: fn(&Model) -> Facts,
+    pub(crate) facts: fn(&Model) -> Facts,
     /// Renders its form controls, which appear above it everywhere except in demos.
-    pub controls: Option<fn(&Model, &Dispatch) -> Html>,
+    pub(crate) controls: Option<fn(&Model, &Dispatch) -> Html>,
 }
 
 impl Drawing {
@@ -35,7 +35,7 @@ impl Drawing {
     ///
     /// # Errors
     /// Fails on an unknown name, and lists the known ones.
-    pub fn check_layers<'a>(&self, mut names: impl Iterator<Item = &'a String>) -> Result<(), String> {
+    pub(crate) fn check_layers<'a>(&self, mut names: impl Iterator<Item = &'a String>) -> Result<(), String> {
         let known: Vec<&str> = self.layers.iter().map(|layer| layer.name).collect();
         let unknown = names.find(|name| !known.contains(&name.as_str()));
         unknown.map_or(Ok(()), |name| Err(format!("this view has no layer `{name}`; it has: {}", known.join(", "))))
@@ -54,19 +54,19 @@ pub struct Size {
 impl Size {
     /// Creates a size.
     #[must_use]
-    pub const fn new(width: f64, height: f64) -> Self {
+    pub(crate) const fn new(width: f64, height: f64) -> Self {
         Self { width, height }
     }
 
     /// Returns true on a phone, where the parts of a drawing are stacked instead of side by side.
     #[must_use]
-    pub fn is_narrow(self) -> bool {
+    pub(crate) fn is_narrow(self) -> bool {
         self.width < 560.0
     }
 
     /// Returns the smallest font size for this canvas: 16 px on a projector, and 12 px on a phone.
     #[must_use]
-    pub fn font(self) -> f64 {
+    pub(crate) fn font(self) -> f64 {
         (self.width / 76.0).min(self.height / 24.0).clamp(12.0, 26.0).floor()
     }
 
@@ -76,7 +76,7 @@ impl Size {
 
     /// Returns the centre.
     #[must_use]
-    pub fn center(self) -> Point {
+    pub(crate) fn center(self) -> Point {
         Point::new(self.width / 2.0, self.height / 2.0)
     }
 }
@@ -87,7 +87,7 @@ pub struct Facts(pub BTreeMap<String, String>);
 
 impl Facts {
     /// Records a fact.
-    pub fn set(&mut self, name: impl Into<String>, value: impl ToString) {
+    pub(crate) fn set(&mut self, name: impl Into<String>, value: impl ToString) {
         self.0.insert(name.into(), value.to_string());
     }
 }

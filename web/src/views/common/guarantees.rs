@@ -92,7 +92,7 @@ fn worst(findings: &[Finding]) -> Option<&Finding> {
 }
 
 /// Renders the worst finding as a chip for the header.
-pub fn chip(model: &Model, dispatch: &Dispatch) -> Html {
+pub(crate) fn chip(model: &Model, dispatch: &Dispatch) -> Html {
     let findings = findings(model);
     let Some(finding) = worst(&findings) else { return html! {} };
     let content = html! { <><i aria-hidden="true"></i><b>{title(finding.guarantee)}</b><span class="wide">{word(finding)}</span></> };
@@ -106,7 +106,7 @@ pub fn chip(model: &Model, dispatch: &Dispatch) -> Html {
 }
 
 /// Renders all findings with their reasons.
-pub fn list(model: &Model, dispatch: &Dispatch) -> Html {
+pub(crate) fn list(model: &Model, dispatch: &Dispatch) -> Html {
     let findings = findings(model);
     if findings.is_empty() {
         return html! {};

@@ -3,13 +3,13 @@
 use yew::prelude::*;
 
 /// Wraps shapes in a 20 by 20 icon.
-pub fn drawing(class: &'static str, content: Html) -> Html {
+pub(crate) fn drawing(class: &'static str, content: Html) -> Html {
     html! { <svg class={classes!("icon", class)} viewBox="0 0 20 20" aria-hidden="true">{content}</svg> }
 }
 
 /// A symbol for a kind of message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Sign {
+pub(crate) enum Sign {
     /// A client's operation.
     Client,
     /// A request to a replica.
@@ -30,7 +30,7 @@ pub enum Sign {
 
 impl Sign {
     /// Renders the symbol.
-    pub fn icon(self) -> Html {
+    pub(crate) fn icon(self) -> Html {
         let content = match self {
             Self::Client => html! { <path class="sign sign-client" d="M10 3L16.5 14.6L3.5 14.6Z" /> },
             Self::Copy => html! { <rect class="sign sign-copy" x="4.6" y="4.6" width="10.8" height="10.8" rx="1" /> },

@@ -7,21 +7,21 @@ use crate::render::draw_list::{DrawList, Glyph, Point, Shape, Style, Token};
 
 /// The style of a message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Look {
+pub(crate) struct Look {
     /// The shape.
-    pub glyph: Glyph,
+    pub(crate) glyph: Glyph,
     /// The fill colour.
-    pub fill: Token,
+    pub(crate) fill: Token,
     /// The colour of its path.
-    pub line: Token,
+    pub(crate) line: Token,
     /// True for a response.
-    pub hollow: bool,
+    pub(crate) hollow: bool,
 }
 
 impl Look {
     /// Returns the style of this kind of message.
     #[must_use]
-    pub fn of(kind: MessageKind) -> Self {
+    pub(crate) fn of(kind: MessageKind) -> Self {
         let client = |hollow| Self { glyph: Glyph::Triangle, fill: Token::Client, line: Token::ClientLine, hollow };
         let copy = |hollow| Self { glyph: Glyph::Square, fill: Token::Copy, line: Token::CopyLine, hollow };
         let repair = |hollow| Self { glyph: Glyph::Pentagon, fill: Token::Repair, line: Token::RepairLine, hollow };
@@ -53,7 +53,7 @@ impl Look {
 
     /// Returns the fill and outline of the glyph.
     #[must_use]
-    pub const fn style(self) -> Style {
+    pub(crate) const fn style(self) -> Style {
         match (self.hollow, self.fill) {
             (true, _) => Style::stroke(self.line, 1.8).filled(Token::Stage),
             // Dots have enough contrast in both themes without an outline.
@@ -63,7 +63,7 @@ impl Look {
     }
 
     /// Draws the glyph, `size` pixels wide.
-    pub fn draw(self, list: &mut DrawList, at: Point, size: f64, opacity: f64) {
+    pub(crate) fn draw(self, list: &mut DrawList, at: Point, size: f64, opacity: f64) {
         list.push(Shape::Glyph(self.glyph, at, size), self.style().opacity(opacity));
     }
 }

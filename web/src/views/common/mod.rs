@@ -1,15 +1,15 @@
 //! The building blocks of views: their properties and messages, the canvas, and shared styles. Nothing here depends on
 //! a particular view.
 
-pub mod canvas;
+pub(crate) mod canvas;
 pub(crate) mod distinct;
 pub mod drawing;
-pub mod guarantees;
-pub mod icon;
-pub mod message_style;
+pub(crate) mod guarantees;
+pub(crate) mod icon;
+pub(crate) mod message_style;
 pub mod msg;
-pub mod node_badge;
-pub mod notable;
+pub(crate) mod node_badge;
+pub(crate) mod notable;
 pub mod props;
-pub mod sheet;
+pub(crate) mod sheet;
 pub(crate) mod verdict;

@@ -50,7 +50,7 @@ pub enum ViewMsg {
 }
 
 /// The callback by which views report user actions.
-pub type Dispatch = Callback<ViewMsg>;
+pub(crate) type Dispatch = Callback<ViewMsg>;
 
 /// Holds simulated time until it is dropped.
 pub(crate) struct Hold(Dispatch);
@@ -69,12 +69,15 @@ impl Drop for Hold {
 }
 
 /// Returns a click handler that selects `selection`.
-pub fn select(dispatch: &Dispatch, selection: Selection) -> Callback<MouseEvent> {
+pub(crate) fn select(dispatch: &Dispatch, selection: Selection) -> Callback<MouseEvent> {
     dispatch.reform(move |_| ViewMsg::Select(selection.clone()))
 }
 
 /// Returns an event handler that emits the message that `to_msg` returns, if any.
-pub fn filter_map<E, M: 'static>(dispatch: &Callback<M>, to_msg: impl Fn(E) -> Option<M> + 'static) -> Callback<E> {
+pub(crate) fn filter_map<E, M: 'static>(
+    dispatch: &Callback<M>,
+    to_msg: impl Fn(E) -> Option<M> + 'static,
+) -> Callback<E> {
     let dispatch = dispatch.clone();
     Callback::from(move |event| to_msg(event).into_iter().for_each(|msg| dispatch.emit(msg)))
 }

@@ -10,7 +10,7 @@ use crate::text::format;
 /// Returns a node's index in the palette. A cluster with more nodes than colours has colour only on the nodes that
 /// are selected, in focus or rebalancing.
 #[must_use]
-pub fn palette_index(model: &Model, node: &NodeId) -> Option<u8> {
+pub(crate) fn palette_index(model: &Model, node: &NodeId) -> Option<u8> {
     let nodes = &model.view.nodes;
     let index = nodes.binary_search_by(|other| other.node.cmp(node)).ok()?;
     let colours = usize::from(Token::MEMBER_COLOURS);
@@ -26,12 +26,12 @@ pub fn palette_index(model: &Model, node: &NodeId) -> Option<u8> {
 
 /// Returns a node's colour.
 #[must_use]
-pub fn colour(model: &Model, node: &NodeId) -> Token {
+pub(crate) fn colour(model: &Model, node: &NodeId) -> Token {
     palette_index(model, node).map_or(Token::Node2, Token::Member)
 }
 
 /// Draws a node as a disc with its name. A node that is not running is a dashed outline.
-pub fn draw(list: &mut DrawList, model: &Model, node: &NodeId, at: Point, radius: f64) {
+pub(crate) fn draw(list: &mut DrawList, model: &Model, node: &NodeId, at: Point, radius: f64) {
     let is_down = model.node(node).is_some_and(|seen| seen.process != ProcessState::Running);
     let (style, ink) = if is_down {
         (Style::stroke(Token::Ink3, 1.5).dashed(&[4.0, 3.0]).filled(Token::Stage), Token::Ink3)

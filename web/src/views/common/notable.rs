@@ -8,7 +8,7 @@ use crate::model::{Model, NodeStatus, Selection};
 
 /// Returns the indices of the notable nodes, most important first.
 #[must_use]
-pub fn notable(model: &Model) -> Vec<usize> {
+pub(crate) fn notable(model: &Model) -> Vec<usize> {
     let selected = selected(model);
     let owners = model.watched_key().map(|key| key.primaries.as_slice()).unwrap_or_default();
     // The priority of a node, lowest first; `None` if it is not notable.

@@ -7,16 +7,16 @@ use crate::views::common::msg::Dispatch;
 
 /// The properties of the stage, of each of its views and of the space-time diagram.
 #[derive(Clone, PartialEq, Properties)]
-pub struct StageProps {
+pub(crate) struct StageProps {
     /// The model to show.
-    pub snapshot: Snapshot,
+    pub(crate) snapshot: Snapshot,
     /// The callback for user actions.
-    pub tell: Dispatch,
+    pub(crate) tell: Dispatch,
     /// The number of theme changes so far.
-    pub theme: u32,
+    pub(crate) theme: u32,
     /// True if the user prefers reduced motion.
-    pub reduced_motion: bool,
+    pub(crate) reduced_motion: bool,
     /// The error to show if the simulator has failed.
     #[prop_or_default]
-    pub failure: Option<String>,
+    pub(crate) failure: Option<String>,
 }

@@ -6,7 +6,7 @@ use crate::render::draw_list::{DrawList, Point};
 
 /// The shape of a spot within its bounding box.
 #[derive(Clone, Debug, PartialEq)]
-pub enum Outline {
+pub(crate) enum Outline {
     /// The whole box.
     Rect,
     /// The disc that fills the box.
@@ -17,28 +17,28 @@ pub enum Outline {
 
 /// A part of a drawing that can be touched.
 #[derive(Clone, Debug, PartialEq)]
-pub struct Spot {
+pub(crate) struct Spot {
     /// The top left corner of the bounding box.
-    pub from: Point,
+    pub(crate) from: Point,
     /// The bottom right corner.
-    pub to: Point,
+    pub(crate) to: Point,
     /// The shape.
-    pub outline: Outline,
+    pub(crate) outline: Outline,
     /// The description.
-    pub says: String,
+    pub(crate) says: String,
     /// The selection that choosing it makes.
-    pub selects: Selection,
+    pub(crate) selects: Selection,
 }
 
 impl Spot {
     /// The smallest target for a mouse, in screen pixels.
-    pub const MOUSE: f64 = 14.0;
+    pub(crate) const MOUSE: f64 = 14.0;
     /// The smallest target for a finger, in screen pixels.
-    pub const FINGER: f64 = 44.0;
+    pub(crate) const FINGER: f64 = 44.0;
 
     /// Creates a rectangular spot.
     #[must_use]
-    pub const fn rect(from: Point, to: Point, says: String, selects: Selection) -> Self {
+    pub(crate) const fn rect(from: Point, to: Point, says: String, selects: Selection) -> Self {
         Self { from, to, outline: Outline::Rect, says, selects }
     }
 
@@ -48,14 +48,14 @@ impl Spot {
 
     /// Creates a round spot.
     #[must_use]
-    pub fn disc(at: Point, radius: f64, says: String, selects: Selection) -> Self {
+    pub(crate) fn disc(at: Point, radius: f64, says: String, selects: Selection) -> Self {
         let [from, to] = [-radius, radius].map(|by| Point::new(at.x + by, at.y + by));
         Self { from, to, outline: Outline::Disc, says, selects }
     }
 
     /// Creates a spot along a line through at least one point.
     #[must_use]
-    pub fn path(points: Vec<Point>, width: f64, says: String, selects: Selection) -> Self {
+    pub(crate) fn path(points: Vec<Point>, width: f64, says: String, selects: Selection) -> Self {
         let [from, to] = [f64::min, f64::max]
             .map(|pick| points.iter().fold(points[0], |a, b| Point::new(pick(a.x, b.x), pick(a.y, b.y))));
         Self { from, to, outline: Outline::Path(points, width), says, selects }
@@ -63,7 +63,7 @@ impl Spot {
 
     /// Returns the middle, which lies on the spot.
     #[must_use]
-    pub fn middle(&self) -> Point {
+    pub(crate) fn middle(&self) -> Point {
         match &self.outline {
             Outline::Path(points, _) => points[(points.len() - 1) / 2].towards(points[points.len() / 2], 0.5),
             Outline::Rect | Outline::Disc => self.from.towards(self.to, 0.5),
@@ -93,24 +93,24 @@ pub struct Sheet {
     /// The draw list.
     pub list: DrawList,
     /// The spots. Of several with one selection, the first is the subject itself.
-    pub spots: Vec<Spot>,
+    pub(crate) spots: Vec<Spot>,
     /// The text alternative: a summary, then the content line by line.
-    pub words: Vec<String>,
+    pub(crate) words: Vec<String>,
     /// True if messages are aggregated, because they are too fast or too many to follow.
-    pub flow: bool,
+    pub(crate) flow: bool,
 }
 
 impl Sheet {
     /// Creates a view with only a message.
     #[must_use]
-    pub fn only_words(words: &str) -> Self {
+    pub(crate) fn only_words(words: &str) -> Self {
         Self { words: vec![words.into()], ..Self::default() }
     }
 
     /// Returns the spot nearest to a point, or the topmost of several. Each counts as at least `target` pixels wide and
     /// high. Nodes, clients, messages and handles win over the links that lead to them.
     #[must_use]
-    pub fn spot_at(&self, at: Point, target: f64) -> Option<usize> {
+    pub(crate) fn spot_at(&self, at: Point, target: f64) -> Option<usize> {
         let spots = self.spots.iter().enumerate().rev();
         let mut near: Vec<_> =
             spots.filter_map(|(index, spot)| Some((index, spot, spot.distance(at, target)?))).collect();
@@ -123,7 +123,7 @@ impl Sheet {
 
     /// Returns the spot that an arrow key, Home or End moves to.
     #[must_use]
-    pub fn beside(&self, index: usize, key: &str) -> Option<usize> {
+    pub(crate) fn beside(&self, index: usize, key: &str) -> Option<usize> {
         let last = self.spots.len().checked_sub(1)?;
         let Some(here) = self.spots.get(index).map(Spot::middle) else { return Some(0) };
         let (right, down) = match key {

@@ -18,7 +18,7 @@ const MARGIN: f64 = 0.02;
 
 /// The verdict on an operation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Verdict {
+pub(crate) enum Verdict {
     /// Still in flight.
     Open,
     /// Succeeded.
@@ -48,25 +48,25 @@ impl Verdict {
 
     /// Returns a short label.
     #[must_use]
-    pub const fn word(self) -> &'static str {
+    pub(crate) const fn word(self) -> &'static str {
         self.look()[0]
     }
 
     /// Returns a symbol that conveys the verdict without colour.
     #[must_use]
-    pub const fn sign(self) -> &'static str {
+    pub(crate) const fn sign(self) -> &'static str {
         self.look()[1]
     }
 
     /// Returns the CSS class.
     #[must_use]
-    pub const fn class(self) -> &'static str {
+    pub(crate) const fn class(self) -> &'static str {
         self.look()[2]
     }
 
     /// Determines the verdict on an operation.
     #[must_use]
-    pub fn of(model: &Model, operation: &OperationView) -> Self {
+    pub(crate) fn of(model: &Model, operation: &OperationView) -> Self {
         if violates_guarantee(model, operation) {
             return Self::Broken;
         }
@@ -97,44 +97,44 @@ fn violates_guarantee(model: &Model, operation: &OperationView) -> bool {
 
 /// An operation in its row.
 #[derive(Clone, Debug, PartialEq)]
-pub struct Interval {
+pub(crate) struct Interval {
     /// The id of the operation.
-    pub id: u64,
+    pub(crate) id: u64,
     /// The start, as a fraction of the total width.
-    pub left: f64,
+    pub(crate) left: f64,
     /// The width, as a fraction of the total.
-    pub width: f64,
+    pub(crate) width: f64,
     /// The verdict.
-    pub verdict: Verdict,
+    pub(crate) verdict: Verdict,
     /// The short label.
-    pub label: String,
+    pub(crate) label: String,
     /// The full description.
-    pub sentence: String,
+    pub(crate) sentence: String,
 }
 
 /// A row of intervals that do not overlap.
 #[derive(Clone, Debug, PartialEq)]
-pub struct Row {
+pub(crate) struct Row {
     /// The client. Rows of the same client are adjacent.
-    pub client: String,
+    pub(crate) client: String,
     /// The intervals, from left to right.
-    pub intervals: Vec<Interval>,
+    pub(crate) intervals: Vec<Interval>,
 }
 
 /// The rows and the time range that they cover.
 #[derive(Clone, Debug, PartialEq)]
-pub struct History {
+pub(crate) struct History {
     /// The rows.
-    pub rows: Vec<Row>,
+    pub(crate) rows: Vec<Row>,
     /// The time at the left edge.
-    pub start: Time,
+    pub(crate) start: Time,
     /// The time at the right edge.
-    pub end: Time,
+    pub(crate) end: Time,
 }
 
 /// Lays out the operations of a model.
 #[must_use]
-pub fn layout(model: &Model) -> History {
+pub(crate) fn layout(model: &Model) -> History {
     let now = model.playback.now;
     let start = model.operations.values().map(|operation| operation.started_at).min().unwrap_or(now);
     let whole = now.since(start).as_secs_f64().max(1e-9) * (1.0 + MARGIN);
@@ -173,7 +173,7 @@ fn sentence(model: &Model, operation: &OperationView) -> String {
 /// Returns the operation that a key press moves to: the previous or next in the row, or the nearest in the row above or
 /// below.
 #[must_use]
-pub fn step(history: &History, from: Option<u64>, key: &str) -> Option<u64> {
+pub(crate) fn step(history: &History, from: Option<u64>, key: &str) -> Option<u64> {
     let newest = || history.rows.iter().filter_map(|row| row.intervals.last()).max_by(|a, b| a.left.total_cmp(&b.left));
     let place = history.rows.iter().enumerate().find_map(|(row, found)| {
         found.intervals.iter().position(|interval| Some(interval.id) == from).map(|at| (row, at))

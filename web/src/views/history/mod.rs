@@ -1,4 +1,4 @@
 //! The History view: each client's operations over time, with their verdicts.
 
-pub mod intervals;
-pub mod pane;
+pub(crate) mod intervals;
+pub(crate) mod pane;

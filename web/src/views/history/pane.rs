@@ -15,7 +15,7 @@ use crate::views::menu::{Menu, is_within};
 
 /// Renders the History view.
 #[component]
-pub fn HistoryPane(props: &StageProps) -> Html {
+pub(crate) fn HistoryPane(props: &StageProps) -> Html {
     let model = props.snapshot.model.borrow();
     let history = intervals::layout(&model);
     let selected = model.selected_operation().map(|operation| operation.id);

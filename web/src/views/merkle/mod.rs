@@ -19,7 +19,7 @@ use quorate_sim::lesson::Traffic;
 
 use self::descent::Descent;
 use self::layout::Layout;
-pub use self::pair::wanted;
+pub(crate) use self::pair::wanted;
 use super::common::drawing::{Drawing, Size};
 use super::common::sheet::Sheet;
 use crate::model::Model;
@@ -30,7 +30,7 @@ use crate::render::text_box::fit;
 use crate::views::cluster::Cluster;
 
 /// The drawing of Merkle trees.
-pub const DRAWING: Drawing =
+pub(crate) const DRAWING: Drawing =
     Drawing { draw, is_animated: false, layers: &layers::ALL, facts: report::facts, controls: Some(pair::selectors) };
 
 fn draw(model: &Model, size: Size, now: Time) -> Sheet {

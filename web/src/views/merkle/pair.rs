@@ -13,7 +13,7 @@ use crate::views::common::msg::{Dispatch, ViewMsg, filter_map};
 
 /// Returns the trees to watch: the user's choice, or else two that differ. Returns `None` while another view is shown.
 #[must_use]
-pub fn wanted(model: &Model) -> Option<TreePair> {
+pub(crate) fn wanted(model: &Model) -> Option<TreePair> {
     if model.stage != StageView::Merkle {
         return None;
     }

@@ -9,16 +9,16 @@ use crate::model::metrics::path;
 
 /// The chart's properties.
 #[derive(Clone, PartialEq, Properties)]
-pub struct Props {
+pub(crate) struct Props {
     /// The measured freshness.
-    pub freshness: Freshness,
+    pub(crate) freshness: Freshness,
     /// The inputs for the prediction. Only a simulated run has them, since its network latencies are known.
-    pub expected_for: Option<(Setting, ConsistencyOptions)>,
+    pub(crate) expected_for: Option<(Setting, ConsistencyOptions)>,
 }
 
 /// Renders the chart, or nothing before the first read.
 #[component]
-pub fn FreshnessChart(props: &Props) -> Html {
+pub(crate) fn FreshnessChart(props: &Props) -> Html {
     let Props { freshness, expected_for } = props;
     let expected = use_memo(expected_for.clone(), |expected_for| {
         expected_for.as_ref().map(|(setting, consistency)| expected(setting, *consistency))

@@ -30,7 +30,7 @@ const CHARTS: [Chart; 9] = [
 
 /// Renders the Metrics view.
 #[component]
-pub fn MetricsPane(props: &StageProps) -> Html {
+pub(crate) fn MetricsPane(props: &StageProps) -> Html {
     let model = props.snapshot.model.borrow();
     let metrics = &model.metrics;
     let (start, end) = metrics.span();

@@ -38,7 +38,7 @@ const OVERLAP: Layer = Layer { name: "overlap", label: Some("R + W against N"), 
 const LINKS: Layer = Layer { name: "links", label: None, is_default: true };
 
 /// The drawing of quorums.
-pub const DRAWING: Drawing = Drawing {
+pub(crate) const DRAWING: Drawing = Drawing {
     draw,
     is_animated: true,
     layers: &[CLIENTS, WRITES, READS, SETS, OVERLAP, LINKS],

@@ -17,24 +17,24 @@ const PAIRS_MAX: usize = 6;
 
 /// A request sent to both kinds of key.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Pair {
+pub(crate) struct Pair {
     /// The description of the request.
-    pub asked: String,
+    pub(crate) asked: String,
     /// The response for the eventual key.
-    pub eventual: Response,
+    pub(crate) eventual: Response,
     /// The response for the strong key.
-    pub strong: Response,
+    pub(crate) strong: Response,
 }
 
 /// The response to one request of a pair.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Response {
+pub(crate) struct Response {
     /// The id of the operation.
-    pub operation: u64,
+    pub(crate) operation: u64,
     /// A summary of the response.
-    pub said: String,
+    pub(crate) said: String,
     /// The CSS class of the outcome.
-    pub class: &'static str,
+    pub(crate) class: &'static str,
 }
 
 impl Response {
@@ -47,7 +47,7 @@ impl Response {
 
 /// Returns the most recent pairs, oldest first.
 #[must_use]
-pub fn pairs(model: &Model) -> Vec<Pair> {
+pub(crate) fn pairs(model: &Model) -> Vec<Pair> {
     let is_same = |eventual: &OperationView, strong: &OperationView| {
         (&eventual.client, &eventual.node, &eventual.key, eventual.operation)
             == (&strong.client, &strong.node, &strong.key, strong.operation)
@@ -92,7 +92,7 @@ fn both(client: &str, node: &NodeId, kind: OperationKind, value: &str) -> [Actio
 /// Returns an example run and its end time: two clients take the same lock on opposite sides of a partition, and a
 /// third reads it after the partition heals.
 #[must_use]
-pub fn example() -> (Schedule, Time) {
+pub(crate) fn example() -> (Schedule, Time) {
     let node = node_name;
     let at = |ms, actions: Vec<Action>| actions.into_iter().map(move |action| Step { at: Time::from_ms(ms), action });
     let put = |client, target: u8, value| both(client, &node(target), OperationKind::Put, value).to_vec();

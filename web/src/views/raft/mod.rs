@@ -1,6 +1,6 @@
 //! The Raft view: the members with their timers and votes, their logs, and a comparison of strong and eventual keys.
 
-pub mod comparison;
+pub(crate) mod comparison;
 pub(crate) mod comparison_pane;
 mod draw;
 mod facts;
@@ -20,5 +20,5 @@ pub(crate) use self::layers::SIDES;
 use crate::views::common::drawing::Drawing;
 
 /// The drawing of Raft.
-pub const DRAWING: Drawing =
+pub(crate) const DRAWING: Drawing =
     Drawing { draw: draw::draw, is_animated: true, layers: &layers::ALL, facts: facts::facts, controls: None };

@@ -16,7 +16,7 @@ use crate::views::common::drawing::Size;
 pub(super) const BEND: f64 = 0.6;
 
 /// Above this many nodes they are condensed to bars, and only notable nodes are named.
-pub const LABELLED_NODES_MAX: usize = 20;
+pub(crate) const LABELLED_NODES_MAX: usize = 20;
 /// The space outside the band for the bars of a large cluster, in pixels.
 pub(super) const BARS_DEPTH: f64 = 34.0;
 /// The width of a node's caption, and the least and greatest width of the charts, in multiples of the font size.
@@ -27,33 +27,33 @@ const RADIUS_MIN: f64 = 30.0;
 
 /// The positions of everything on the canvas.
 #[derive(Clone, Debug, PartialEq)]
-pub struct Layout {
+pub(crate) struct Layout {
     /// The size of the smallest text.
-    pub font: f64,
+    pub(crate) font: f64,
     /// The part of the canvas for the ring, the nodes and the clients.
-    pub area: Area,
+    pub(crate) area: Area,
     /// The part for the charts, if they are shown.
-    pub charts: Option<Area>,
+    pub(crate) charts: Option<Area>,
     /// The centre of the ring.
-    pub center: Point,
+    pub(crate) center: Point,
     /// The inner radius of the band.
-    pub inner: f64,
+    pub(crate) inner: f64,
     /// The outer radius of the band.
-    pub outer: f64,
+    pub(crate) outer: f64,
     /// The radius of the circle of nodes.
-    pub circle: f64,
+    pub(crate) circle: f64,
     /// The radius of a node's disc.
-    pub disc: f64,
+    pub(crate) disc: f64,
     /// The centres of the nodes, in order; empty if they are not shown.
-    pub nodes: Vec<Point>,
+    pub(crate) nodes: Vec<Point>,
     /// The outlines of the clients, in order; empty if they are not shown.
-    pub clients: Vec<Area>,
+    pub(crate) clients: Vec<Area>,
 }
 
 impl Layout {
     /// Lays out a model on a canvas.
     #[must_use]
-    pub fn of(model: &Model, size: Size) -> Self {
+    pub(crate) fn of(model: &Model, size: Size) -> Self {
         let font = size.font();
         let count = if model.focus.shows(&NODES) { model.view.nodes.len() } else { 0 };
         let (area, charts) = divide(model, size);
@@ -91,7 +91,7 @@ impl Layout {
 
     /// Returns whether all nodes have discs and captions.
     #[must_use]
-    pub const fn is_labelled(&self) -> bool {
+    pub(crate) const fn is_labelled(&self) -> bool {
         self.nodes.len() <= LABELLED_NODES_MAX
     }
 

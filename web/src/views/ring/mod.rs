@@ -9,13 +9,13 @@ mod facts;
 mod keys;
 mod large_cluster;
 mod layers;
-pub mod layout;
+pub(crate) mod layout;
 mod modulo;
-pub mod node_style;
+pub(crate) mod node_style;
 mod nodes;
 mod owner_style;
-pub mod ownership;
-pub mod rebalancing;
+pub(crate) mod ownership;
+pub(crate) mod rebalancing;
 pub(crate) mod region_link;
 #[cfg(test)]
 mod region_tests;
@@ -28,5 +28,5 @@ mod walk;
 use crate::views::common::drawing::Drawing;
 
 /// The drawing of the ring.
-pub const DRAWING: Drawing =
+pub(crate) const DRAWING: Drawing =
     Drawing { draw: draw::draw, is_animated: true, layers: &layers::ALL, facts: facts::of, controls: None };

@@ -19,29 +19,29 @@ const LEADER: &str = "Raft leader";
 
 /// The appearance of a node.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Face {
+pub(crate) struct Face {
     /// Its name and status, in words.
     status: String,
     /// The node.
-    pub node: NodeId,
+    pub(crate) node: NodeId,
     /// True if it owns the selected key.
-    pub is_replica: bool,
+    pub(crate) is_replica: bool,
     /// True if it is the Raft leader.
-    pub is_leader: bool,
+    pub(crate) is_leader: bool,
     /// The number of hints that it stores for unreachable owners.
-    pub hints: u64,
+    pub(crate) hints: u64,
     /// True if it is marked for the next fault.
-    pub is_marked: bool,
+    pub(crate) is_marked: bool,
     /// The caption's first line, which may be empty.
-    pub title: String,
+    pub(crate) title: String,
     /// The caption's second line.
-    pub detail: String,
+    pub(crate) detail: String,
 }
 
 impl Face {
     /// Returns a text alternative for screen readers.
     #[must_use]
-    pub fn description(&self) -> String {
+    pub(crate) fn description(&self) -> String {
         let parts = [
             (!self.title.is_empty()).then(|| format!(". {}", self.title)),
             (!self.detail.is_empty()).then(|| format!(", {}", self.detail)),
@@ -55,13 +55,14 @@ impl Face {
 
 /// Returns the faces of all nodes, in order.
 #[must_use]
-pub fn faces(model: &Model) -> Vec<Face> {
+#[cfg(test)]
+pub(crate) fn faces(model: &Model) -> Vec<Face> {
     model.view.nodes.iter().map(|node| face_of(model, node)).collect()
 }
 
 /// Returns the face of a node.
 #[must_use]
-pub fn face_of(model: &Model, node: &NodeView) -> Face {
+pub(crate) fn face_of(model: &Model, node: &NodeView) -> Face {
     let key = model.watched_key_at(&node.node);
     let ((standing, mut suspecting), name) = (model.standing(node), &node.node);
     suspecting.retain(|other| model.is_real || model.remote_region(other, name).is_none());

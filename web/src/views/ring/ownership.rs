@@ -18,7 +18,7 @@ const TRANSITION: Duration = Duration::from_millis(200);
 
 /// Converts a ring position to an angle, clockwise from the top.
 #[must_use]
-pub fn angle(hash: u32) -> f64 {
+pub(crate) fn angle(hash: u32) -> f64 {
     TAU * f64::from(hash) / POSITIONS
 }
 

@@ -14,7 +14,7 @@ const WIDTH: f64 = 2.5;
 
 /// Returns the number of slices that a new owner has synced, or `None` if it has all of them or is down.
 #[must_use]
-pub fn taken(view: &ClusterView, node: &NodeView) -> Option<u32> {
+pub(crate) fn taken(view: &ClusterView, node: &NodeView) -> Option<u32> {
     let slices = *view.handover.as_ref()?.synced.get(&node.node)?;
     (node.process == ProcessState::Running && slices < u32::from(SLICES)).then_some(slices)
 }

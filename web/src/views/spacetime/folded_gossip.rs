@@ -16,7 +16,7 @@ const NUMBERED_MIN: f64 = 6.0;
 
 /// Returns the camera change that shows the folded interval under the pointer on the time axis, if there is one.
 #[must_use]
-pub fn unfolded(lanes: &Lanes, at: Point) -> Option<Change> {
+pub(crate) fn unfolded(lanes: &Lanes, at: Point) -> Option<Change> {
     let along = lanes.along_of(at);
     let is_under = |quiet: &&Quiet| (lanes.along(quiet.since)..=lanes.along(quiet.until)).contains(&along);
     lanes.quiet().iter().find(is_under).map(|quiet| Change::Stretch(quiet.since, quiet.until))

@@ -13,7 +13,7 @@ use crate::views::cluster::is_background;
 
 /// The highlighted part of the diagram.
 #[derive(Clone, Debug)]
-pub enum Emphasis<'a> {
+pub(crate) enum Emphasis<'a> {
     /// Everything about this key, or about any key if `None`. Gossip is always dimmed.
     Key(Option<Key>),
     /// A causal past and future.
@@ -28,20 +28,20 @@ pub enum Emphasis<'a> {
 impl<'a> Emphasis<'a> {
     /// Returns the emphasis for the model. The focus takes precedence over the selection.
     #[must_use]
-    pub fn of(model: &'a Model) -> Self {
+    pub(crate) fn of(model: &'a Model) -> Self {
         let focused = model.camera.focus.as_ref().and_then(|focus| cone(model, focus));
         focused.or_else(|| cone(model, &model.selection)).unwrap_or_else(|| Self::Key(model.key_to_watch()))
     }
 
     /// Returns whether this is a causal cone.
     #[must_use]
-    pub const fn is_cone(&self) -> bool {
+    pub(crate) const fn is_cone(&self) -> bool {
         matches!(self, Self::Cone { .. })
     }
 
     /// Returns whether a message is highlighted.
     #[must_use]
-    pub fn has_arrow(&self, model: &Model, arrow: &Arrow) -> bool {
+    pub(crate) fn has_arrow(&self, model: &Model, arrow: &Arrow) -> bool {
         match self {
             Self::Key(None) => !is_background(arrow.kind),
             Self::Key(key) => arrow.key == *key && !is_background(arrow.kind),
@@ -54,7 +54,7 @@ impl<'a> Emphasis<'a> {
 
     /// Returns whether an event about `key` is highlighted.
     #[must_use]
-    pub fn has_event(&self, number: u64, key: Option<&Key>) -> bool {
+    pub(crate) fn has_event(&self, number: u64, key: Option<&Key>) -> bool {
         match self {
             Self::Key(None) => true,
             Self::Key(wanted) => key == wanted.as_ref(),
@@ -64,7 +64,7 @@ impl<'a> Emphasis<'a> {
 
     /// Returns whether an operation is highlighted.
     #[must_use]
-    pub fn has_operation(&self, operation: &OperationView) -> bool {
+    pub(crate) fn has_operation(&self, operation: &OperationView) -> bool {
         match self {
             Self::Key(key) => key.as_ref().is_none_or(|key| operation.is_of(key)),
             Self::Cone { operations, .. } => operations.iter().any(|other| other.id == operation.id),
@@ -82,7 +82,7 @@ fn carries(operation: &OperationView, arrow: &Arrow) -> bool {
 
 /// Returns the event that represents a selection.
 #[must_use]
-pub fn event_of(model: &Model, selection: &Selection) -> Option<EventId> {
+pub(crate) fn event_of(model: &Model, selection: &Selection) -> Option<EventId> {
     match selection {
         Selection::Event(id) | Selection::Message(MessageId::Sending(id)) => Some(*id),
         Selection::Message(id @ MessageId::Number(_)) => {

@@ -13,20 +13,20 @@ const TICK_SPACING: f64 = 110.0;
 
 /// The positions of the lanes and the time range that they show.
 #[derive(Clone, Debug, PartialEq)]
-pub struct Lanes {
+pub(crate) struct Lanes {
     /// Size across the lanes and along them, in pixels.
     across: f64,
     along: f64,
     /// True if time runs downwards.
-    pub downward: bool,
+    pub(crate) downward: bool,
     /// The number of lanes.
     count: usize,
     /// The start of the visible range.
-    pub start: Time,
+    pub(crate) start: Time,
     /// The current time.
-    pub now: Time,
+    pub(crate) now: Time,
     /// The end of the visible range.
-    pub end: Time,
+    pub(crate) end: Time,
     /// The times on the event-order axis; empty on the time axis.
     moments: Vec<Time>,
     /// The folded intervals of that axis, in order.
@@ -44,7 +44,7 @@ const AFTER_LAST: f64 = 50.0;
 impl Lanes {
     /// Lays out the lanes on a canvas of this size at time `now`.
     #[must_use]
-    pub fn new(width: f64, height: f64, downward: bool, count: usize, now: Time, scale: Scale) -> Self {
+    pub(crate) fn new(width: f64, height: f64, downward: bool, count: usize, now: Time, scale: Scale) -> Self {
         let (along, across) = if downward { (height, width) } else { (width, height) };
         let (start, end, moments, quiet) = match scale {
             Scale::Time { start, end } => (start, end, Vec::new(), Vec::new()),
@@ -58,7 +58,7 @@ impl Lanes {
 
     /// Returns the lane spacing, in pixels.
     #[must_use]
-    pub fn pitch(&self) -> f64 {
+    pub(crate) fn pitch(&self) -> f64 {
         let available = self.across - BEFORE_FIRST - AFTER_LAST;
         // A diagram that fills a page spreads out; one in a pane stays compact.
         let widest = if self.downward { 44.0 } else { ((self.across - 280.0) / 2.0).clamp(44.0, 120.0) };
@@ -67,7 +67,7 @@ impl Lanes {
 
     /// Returns whether the lanes are far enough apart for labels.
     #[must_use]
-    pub fn is_lettered(&self) -> bool {
+    pub(crate) fn is_lettered(&self) -> bool {
         self.pitch() >= LETTER_PITCH_MIN
     }
 
@@ -78,13 +78,13 @@ impl Lanes {
 
     /// Converts a time to an offset along the lanes.
     #[must_use]
-    pub fn along(&self, at: Time) -> f64 {
+    pub(crate) fn along(&self, at: Time) -> f64 {
         HEAD + self.share(at) * (self.along - HEAD - TAIL)
     }
 
     /// Converts an offset along the lanes to a time.
     #[must_use]
-    pub fn moment(&self, along: f64) -> Time {
+    pub(crate) fn moment(&self, along: f64) -> Time {
         let share = self.share_at(along);
         if self.moments.is_empty() {
             return self.start + self.end.since(self.start).mul_f64(share);
@@ -95,7 +95,7 @@ impl Lanes {
 
     /// Converts an offset along the lanes to a fraction of their length, from 0 to 1.
     #[must_use]
-    pub fn share_at(&self, along: f64) -> f64 {
+    pub(crate) fn share_at(&self, along: f64) -> f64 {
         ((along - HEAD) / (self.along - HEAD - TAIL).max(1.0)).clamp(0.0, 1.0)
     }
 
@@ -119,44 +119,44 @@ impl Lanes {
 
     /// Returns whether events are evenly spaced, regardless of the time between them.
     #[must_use]
-    pub const fn is_by_order(&self) -> bool {
+    pub(crate) const fn is_by_order(&self) -> bool {
         !self.moments.is_empty()
     }
 
     /// Returns the folded intervals, in order.
     #[must_use]
-    pub fn quiet(&self) -> &[Quiet] {
+    pub(crate) fn quiet(&self) -> &[Quiet] {
         &self.quiet
     }
 
     /// Returns whether a time is in a folded interval.
     #[must_use]
-    pub fn is_quiet(&self, at: Time) -> bool {
+    pub(crate) fn is_quiet(&self, at: Time) -> bool {
         let next = self.quiet.partition_point(|quiet| quiet.until < at);
         self.quiet.get(next).is_some_and(|quiet| quiet.since <= at)
     }
 
     /// Returns the spacing of events on the event-order axis, in pixels.
     #[must_use]
-    pub fn event_spacing(&self) -> f64 {
+    pub(crate) fn event_spacing(&self) -> f64 {
         (self.along - HEAD - TAIL) * LAST / self.gaps()
     }
 
     /// Returns the length along the lanes, in pixels.
     #[must_use]
-    pub const fn length(&self) -> f64 {
+    pub(crate) const fn length(&self) -> f64 {
         self.along
     }
 
     /// Returns a point's offset along the lanes.
     #[must_use]
-    pub const fn along_of(&self, at: Point) -> f64 {
+    pub(crate) const fn along_of(&self, at: Point) -> f64 {
         if self.downward { at.y } else { at.x }
     }
 
     /// Returns a lane's offset across the diagram. A fractional lane lies between two.
     #[must_use]
-    pub fn across(&self, lane: f64) -> f64 {
+    pub(crate) fn across(&self, lane: f64) -> f64 {
         let used = self.pitch() * (self.count.max(1) - 1) as f64;
         let slack = (self.across - BEFORE_FIRST - AFTER_LAST - used).max(0.0);
         BEFORE_FIRST + slack / 2.0 + lane * self.pitch()
@@ -164,37 +164,37 @@ impl Lanes {
 
     /// Returns the point of a time on a lane.
     #[must_use]
-    pub fn place(&self, at: Time, lane: f64) -> Point {
+    pub(crate) fn place(&self, at: Time, lane: f64) -> Point {
         self.turned(self.along(at), self.across(lane))
     }
 
     /// Returns the position of a lane's head.
     #[must_use]
-    pub fn head(&self, lane: f64) -> Point {
+    pub(crate) fn head(&self, lane: f64) -> Point {
         self.turned(HEAD - 36.0, self.across(lane))
     }
 
     /// Converts offsets along and across the lanes to a point.
     #[must_use]
-    pub fn turned(&self, along: f64, across: f64) -> Point {
+    pub(crate) fn turned(&self, along: f64, across: f64) -> Point {
         if self.downward { Point::new(across, along) } else { Point::new(along, across) }
     }
 
     /// Returns the offsets across of both edges, slightly beyond the outermost lanes.
     #[must_use]
-    pub fn edges(&self) -> (f64, f64) {
+    pub(crate) fn edges(&self) -> (f64, f64) {
         (self.across(0.0) - 14.0, self.across((self.count.max(1) - 1) as f64) + 14.0)
     }
 
     /// Returns the offset at which the lanes end.
     #[must_use]
-    pub fn far_edge(&self) -> f64 {
+    pub(crate) fn far_edge(&self) -> f64 {
         self.along - TAIL
     }
 
     /// Returns the times of the axis ticks.
     #[must_use]
-    pub fn ticks(&self) -> Vec<Time> {
+    pub(crate) fn ticks(&self) -> Vec<Time> {
         let available = ((self.along - HEAD - TAIL) / TICK_SPACING).max(1.0);
         if self.is_by_order() {
             let each = (self.moments.len() as f64 / available).ceil().max(1.0);

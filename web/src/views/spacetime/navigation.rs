@@ -10,7 +10,7 @@ use crate::model::{Model, Selection};
 
 /// A direction of navigation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Direction {
+pub(crate) enum Direction {
     /// The previous event on the same lane.
     Earlier,
     /// The next event on the same lane.
@@ -31,7 +31,7 @@ pub enum Direction {
 
 /// Returns the target event and its time.
 #[must_use]
-pub fn from_focus(model: &Model, now: Time, direction: Direction) -> Option<(Selection, Time)> {
+pub(crate) fn from_focus(model: &Model, now: Time, direction: Direction) -> Option<(Selection, Time)> {
     let log = model.trace.log();
     let arrived = |event: &Event| (Selection::Event(event.id), event.at);
     let focus = model.camera.focus.as_ref().unwrap_or(&model.selection);
@@ -77,7 +77,7 @@ fn beside<'a>(model: &'a Model, now: Time, event: &Event, below: bool) -> Option
 
 /// Returns whether an event is more than routine traffic or vote counting, so that event lists show it first.
 #[must_use]
-pub const fn is_notable(kind: &EventKind) -> bool {
+pub(crate) const fn is_notable(kind: &EventKind) -> bool {
     !matches!(kind, EventKind::Sent { .. } | EventKind::Delivered { .. } | EventKind::VoteCounted { .. })
 }
 

@@ -31,7 +31,7 @@ const ZOOM_STEP: f64 = 1.5;
 const PAN_STEP: f64 = 0.5;
 
 /// A message to the pane.
-pub enum PaneMsg {
+pub(crate) enum PaneMsg {
     /// The canvas was resized.
     Sized((f64, f64)),
     /// The pointer was pressed.
@@ -56,7 +56,7 @@ pub enum PaneMsg {
 
 /// The space-time diagram's pane.
 #[derive(Default)]
-pub struct LanesPane {
+pub(crate) struct LanesPane {
     size: (f64, f64),
     /// The start and the latest position of a drag.
     drag: Option<(Point, Point)>,

@@ -26,12 +26,12 @@ const NODE_LANES_MAX: usize = 10;
 
 /// Returns the number of lanes for this many nodes and clients.
 #[must_use]
-pub const fn lane_count(nodes: usize, clients: usize) -> usize {
+pub(crate) const fn lane_count(nodes: usize, clients: usize) -> usize {
     clients + if nodes > NODE_LANES_MAX { NODE_LANES_MAX } else { nodes }
 }
 
 /// The assignment of lanes, in order: the first client, the nodes, the other clients.
-pub struct LaneMap<'a> {
+pub(crate) struct LaneMap<'a> {
     clients: HashMap<&'a str, f64>,
     /// The nodes with a lane of their own.
     nodes: HashMap<&'a str, f64>,
@@ -42,7 +42,7 @@ pub struct LaneMap<'a> {
 impl<'a> LaneMap<'a> {
     /// Assigns the lanes of a model.
     #[must_use]
-    pub fn new(model: &'a Model) -> Self {
+    pub(crate) fn new(model: &'a Model) -> Self {
         let all = &model.view.nodes;
         let own = own_lanes(model);
         let mut lanes = (0_u32..).map(f64::from);
@@ -55,7 +55,7 @@ impl<'a> LaneMap<'a> {
 
     /// Returns the lane of a message's endpoint.
     #[must_use]
-    pub fn lane(&self, end: &Endpoint) -> Option<f64> {
+    pub(crate) fn lane(&self, end: &Endpoint) -> Option<f64> {
         match end {
             Endpoint::Node(node) => self.node(node),
             Endpoint::Client(name) => self.client(name),
@@ -64,31 +64,31 @@ impl<'a> LaneMap<'a> {
 
     /// Returns a node's own lane, or else the shared one.
     #[must_use]
-    pub fn node(&self, node: &NodeId) -> Option<f64> {
+    pub(crate) fn node(&self, node: &NodeId) -> Option<f64> {
         self.own(node).or_else(|| self.others.map(|(lane, _)| lane))
     }
 
     /// Returns a node's own lane, if it has one.
     #[must_use]
-    pub fn own(&self, node: &NodeId) -> Option<f64> {
+    pub(crate) fn own(&self, node: &NodeId) -> Option<f64> {
         self.nodes.get(node.as_str()).copied()
     }
 
     /// Returns the shared lane and the number of nodes on it.
     #[must_use]
-    pub const fn others(&self) -> Option<(f64, usize)> {
+    pub(crate) const fn others(&self) -> Option<(f64, usize)> {
         self.others
     }
 
     /// Returns the lane of a client.
     #[must_use]
-    pub fn client(&self, name: &str) -> Option<f64> {
+    pub(crate) fn client(&self, name: &str) -> Option<f64> {
         self.clients.get(name).copied()
     }
 
     /// Returns the number of lanes.
     #[must_use]
-    pub fn count(&self) -> usize {
+    pub(crate) fn count(&self) -> usize {
         self.clients.len() + self.nodes.len() + usize::from(self.others.is_some())
     }
 }
@@ -107,20 +107,20 @@ fn own_lanes(model: &Model) -> Vec<usize> {
 
 /// The path of a message up to the current time.
 #[derive(Clone, Copy, Debug, PartialEq)]
-pub struct MessagePath {
+pub(crate) struct MessagePath {
     /// The start of the line.
-    pub tail: Point,
+    pub(crate) tail: Point,
     /// The point where the message is, was lost, or arrived.
-    pub head: Point,
+    pub(crate) head: Point,
     /// The point where it is due, while it is in flight.
-    pub due: Option<Point>,
+    pub(crate) due: Option<Point>,
     /// True if it was sent within the visible range.
-    pub leaves_here: bool,
+    pub(crate) leaves_here: bool,
 }
 
 /// Returns the path of a message, or `None` if it has no lane or its end is unknown.
 #[must_use]
-pub fn way(lanes: &Lanes, cast: &LaneMap<'_>, arrow: &Arrow) -> Option<MessagePath> {
+pub(crate) fn way(lanes: &Lanes, cast: &LaneMap<'_>, arrow: &Arrow) -> Option<MessagePath> {
     let (from, to) = (cast.lane(&arrow.from)?, cast.lane(&arrow.to)?);
     if cast.others().is_some_and(|(others, _)| from == others && to == others) {
         return None;
@@ -157,7 +157,7 @@ pub(super) fn drawn<'a>(model: &'a Model, lanes: &'a Lanes) -> impl Iterator<Ite
 
 /// The mark of an event on its lane.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum EventSign {
+pub(crate) enum EventSign {
     /// A timeout triggered a fallback or hedged request.
     Clock,
     /// A hint was stored or delivered.
@@ -179,7 +179,7 @@ pub enum EventSign {
 
 /// Returns the mark of an event, if it has one. Messages are drawn as lines, and process faults as part of the lane.
 #[must_use]
-pub fn sign_of(model: &Model, number: u64, event: &Event) -> Option<EventSign> {
+pub(crate) fn sign_of(model: &Model, number: u64, event: &Event) -> Option<EventSign> {
     Some(match &event.kind {
         EventKind::StandInAsked { .. } | EventKind::Hedged { .. } => EventSign::Clock,
         EventKind::HintStored { .. } => EventSign::Hint { delivered: false },
@@ -203,7 +203,7 @@ pub fn sign_of(model: &Model, number: u64, event: &Event) -> Option<EventSign> {
 
 /// Hit-tests a point. Events take priority over messages, and messages over operations.
 #[must_use]
-pub fn under(model: &Model, lanes: &Lanes, at: Point) -> Option<Selection> {
+pub(crate) fn under(model: &Model, lanes: &Lanes, at: Point) -> Option<Selection> {
     let cast = LaneMap::new(model);
     event_under(model, lanes, &cast, at)
         .or_else(|| arrow_under(model, lanes, &cast, at))

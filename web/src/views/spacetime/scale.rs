@@ -24,7 +24,7 @@ const FOLDED_MIN: usize = 3;
 
 /// The scale of the lanes.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Scale {
+pub(crate) enum Scale {
     /// Linear time.
     Time {
         /// The start of the visible range.
@@ -43,17 +43,17 @@ pub enum Scale {
 
 /// An interval with only gossip.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Quiet {
+pub(crate) struct Quiet {
     /// The start.
-    pub since: Time,
+    pub(crate) since: Time,
     /// The end.
-    pub until: Time,
+    pub(crate) until: Time,
 }
 
 impl Scale {
     /// Returns the scale that the model's camera selects at time `now`.
     #[must_use]
-    pub fn of(model: &Model, now: Time) -> Self {
+    pub(crate) fn of(model: &Model, now: Time) -> Self {
         let (start, end) = model.camera.window(now, model.playback.speed);
         match model.camera.axis {
             Axis::Time => Self::Time { start, end },

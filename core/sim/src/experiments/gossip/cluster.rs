@@ -83,7 +83,7 @@ impl Cluster {
 
     /// Returns the current virtual time.
     #[must_use]
-    pub const fn now(&self) -> Time {
+    pub(crate) const fn now(&self) -> Time {
         self.now
     }
 

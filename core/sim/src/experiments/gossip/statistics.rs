@@ -21,12 +21,6 @@ impl Quantiles {
         let rank = (self.0.len() * percent).div_ceil(100);
         self.0.get(rank.saturating_sub(1)).copied().unwrap_or_default()
     }
-
-    /// Returns the sample size.
-    #[must_use]
-    pub const fn count(&self) -> usize {
-        self.0.len()
-    }
 }
 
 /// Returns the number of gossip rounds until 99.99 % of the members are informed, by Serf's published formula. After r

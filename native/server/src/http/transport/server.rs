@@ -36,7 +36,7 @@ use crate::security::tls::{Accepted, Tls};
 const STILL_MAX: Duration = Duration::from_millis(500);
 
 /// A request handler. Each connection has its own clone.
-pub trait RequestHandler: Clone + Send + 'static {
+pub(crate) trait RequestHandler: Clone + Send + 'static {
     /// Handles a request.
     fn handle(&mut self, request: Request) -> impl Future<Output = Response> + Send;
 }
@@ -65,7 +65,7 @@ impl<A: RequestHandler> RequestHandler for Addressed<A> {
 
 /// An HTTP server with a bound listener.
 #[derive(Debug)]
-pub struct Server(Listener);
+pub(crate) struct Server(Listener);
 
 impl Server {
     /// Binds the listener. Clients and nodes share `connections_max` connections; further ones wait.
@@ -73,7 +73,7 @@ impl Server {
     /// # Errors
     /// Fails if the address is in use or is not local.
     #[expect(clippy::unused_async, reason = "it needs a runtime, and callers await it")]
-    pub async fn bind(address: SocketAddr, connections_max: usize, tls: Option<Tls>) -> io::Result<Self> {
+    pub(crate) async fn bind(address: SocketAddr, connections_max: usize, tls: Option<Tls>) -> io::Result<Self> {
         Listener::bind(address, connections_max, tls).map(Self)
     }
 
@@ -82,7 +82,7 @@ impl Server {
     /// # Errors
     /// Fails like [`Self::bind`].
     #[expect(clippy::unused_async, reason = "it needs a runtime, and callers await it")]
-    pub async fn beside(&self, address: SocketAddr) -> io::Result<Self> {
+    pub(crate) async fn beside(&self, address: SocketAddr) -> io::Result<Self> {
         self.0.beside(address).map(Self)
     }
 
@@ -97,7 +97,7 @@ impl Server {
 
     /// Accepts connections until `stop` is set. Then waits for the open ones to finish their current response and
     /// close.
-    pub async fn run(self, routes: impl RequestHandler, stop: watch::Receiver<bool>) {
+    pub(crate) async fn run(self, routes: impl RequestHandler, stop: watch::Receiver<bool>) {
         let memory = self.0.memory();
         let announcing = tokio::spawn(async move { memory.announce_shortages().await });
         let serve = move |Connection { accepted, address, permit, ends, .. }| {

@@ -28,7 +28,7 @@ const FILE_BYTES_MAX: u64 = 1_024 * 1_024;
 
 /// The role of a token. Each role includes the permissions of those before it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Role {
+pub(crate) enum Role {
     /// Read data and the cluster's state.
     Read = 1,
     /// Write data and broadcast to the cluster.
@@ -60,18 +60,18 @@ impl fmt::Display for Role {
 
 /// The key prefixes that a token may access.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Prefixes(Arc<[String]>);
+pub(crate) struct Prefixes(Arc<[String]>);
 
 impl Prefixes {
     /// Returns the prefixes.
     #[must_use]
-    pub fn to_vec(&self) -> Vec<String> {
+    pub(crate) fn to_vec(&self) -> Vec<String> {
         self.0.to_vec()
     }
 
     /// Returns true if the key starts with one of the prefixes.
     #[must_use]
-    pub fn allow(&self, key: &str) -> bool {
+    pub(crate) fn allow(&self, key: &str) -> bool {
         self.0.iter().any(|prefix| key.starts_with(&**prefix))
     }
 }
@@ -84,11 +84,11 @@ impl fmt::Display for Prefixes {
 
 /// The permissions of a token.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Grant {
+pub(crate) struct Grant {
     /// The role.
-    pub role: Role,
+    pub(crate) role: Role,
     /// The keys to which it is limited; `None` allows all.
-    pub prefixes: Option<Prefixes>,
+    pub(crate) prefixes: Option<Prefixes>,
 }
 
 /// An error in the tokens file. The message never contains a token.
@@ -124,7 +124,7 @@ pub enum TokensError {
 
 /// The current tokens of a file, and the verifier of JWTs.
 #[derive(Debug)]
-pub struct Tokens {
+pub(crate) struct Tokens {
     path: PathBuf,
     known: watch::Sender<Arc<[Token]>>,
     jwt: Option<Arc<Jwt>>,
@@ -155,13 +155,9 @@ impl Token {
 
 impl Tokens {
     /// Loads a file, and reloads it on change until the result is dropped. An invalid change is logged, and the
-    /// previous tokens stay in effect. Must be called inside a tokio runtime.
-    pub fn watch(path: PathBuf) -> Result<Arc<Self>, TokensError> {
-        Self::watch_with(path, None)
-    }
-
-    /// Like [`Self::watch`], but also accepts the tokens that `jwt` verifies.
-    pub(crate) fn watch_with(path: PathBuf, jwt: Option<Arc<Jwt>>) -> Result<Arc<Self>, TokensError> {
+    /// previous tokens stay in effect. Must be called inside a tokio runtime. The tokens that `jwt` verifies are
+    /// accepted too.
+    pub(crate) fn watch(path: PathBuf, jwt: Option<Arc<Jwt>>) -> Result<Arc<Self>, TokensError> {
         let known = read(&path)?;
         let tokens = Arc::new(Self { path, known: watch::Sender::new(known.into()), jwt });
         tokio::spawn(reload::follow(Arc::downgrade(&tokens)));
@@ -170,13 +166,15 @@ impl Tokens {
 
     /// Returns a token's role, ignoring any prefix limits, or `None` if the token is unknown.
     #[must_use]
-    pub fn role(&self, token: &str) -> Option<Role> {
+    #[cfg(test)]
+    pub(crate) fn role(&self, token: &str) -> Option<Role> {
         self.grant(token).map(|grant| grant.role)
     }
 
     /// Returns a token's permissions, or `None` if it is unknown. The timing reveals nothing about the tokens.
     #[must_use]
-    pub fn grant(&self, token: &str) -> Option<Grant> {
+    #[cfg(test)]
+    pub(crate) fn grant(&self, token: &str) -> Option<Grant> {
         self.find(token).ok().map(|token| token.grant)
     }
 
@@ -365,7 +363,7 @@ mod tests {
     async fn a_token_has_the_role_of_its_line() {
         let (_directory, path) =
             file("# people\nadmin aaaaaaaaaaaaaaaa\n\n  write\tbbbbbbbbbbbbbbbb  \nread cccccccccccccccc\n");
-        let tokens = Tokens::watch(path).expect("good");
+        let tokens = Tokens::watch(path, None).expect("good");
         for (token, role) in [
             ("aaaaaaaaaaaaaaaa", Some(Role::Admin)),
             ("bbbbbbbbbbbbbbbb", Some(Role::Write)),
@@ -420,7 +418,7 @@ mod tests {
             ("write aaaaaaaaaaaaaaaa prefix=a", true),
         ] {
             let (_directory, path) = file("write aaaaaaaaaaaaaaaa");
-            let tokens = Tokens::watch(path.clone()).expect("good");
+            let tokens = Tokens::watch(path.clone(), None).expect("good");
             let revoked = tokens.until_revoked(tokens.find("aaaaaaaaaaaaaaaa").expect("known"));
             fs::write(&path, changed).expect("writes");
             tokens.refresh().expect("good");
@@ -458,7 +456,7 @@ mod tests {
     #[tokio::test]
     async fn a_reload_applies_valid_changes_only() {
         let (_directory, path) = file("read cccccccccccccccc");
-        let tokens = Tokens::watch(path.clone()).expect("good");
+        let tokens = Tokens::watch(path.clone(), None).expect("good");
         assert!(matches!(tokens.refresh(), Ok(None)));
         fs::write(&path, "admin").expect("writes");
         assert!(tokens.refresh().is_err());

@@ -26,7 +26,7 @@ pub(crate) fn names() -> Vec<Name> {
 
 /// Discards all edits, after a confirmation. Returns false if the user wants to keep them.
 #[must_use]
-pub fn confirm_discard() -> bool {
+pub(crate) fn confirm_discard() -> bool {
     let names = names();
     let question = format!("Discard {}?", format::count(names.len(), "unsaved edit"));
     let is_confirmed = names.is_empty() || gloo::utils::window().confirm_with_message(&question).unwrap_or(false);

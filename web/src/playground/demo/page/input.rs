@@ -11,7 +11,7 @@ use crate::views::menu::is_within;
 
 /// A command of the viewer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Input {
+pub(crate) enum Input {
     /// The answer to the open question, or else the next step.
     Next,
     /// The outcome of the next step, without stopping at a question. Slides count on one step a message.

@@ -30,15 +30,15 @@ use crate::views::common::msg::ViewMsg;
 
 /// The properties of the page. A link to another demo needs a new component.
 #[derive(PartialEq, Properties)]
-pub struct Props {
+pub(crate) struct Props {
     /// The demo and the step to show.
-    pub link: DemoLink,
+    pub(crate) link: DemoLink,
     /// The number of address changes so far.
-    pub navigations: u32,
+    pub(crate) navigations: u32,
 }
 
 /// An event of the page.
-pub enum Msg {
+pub(crate) enum Msg {
     /// The file has been read.
     Loaded(Result<Demo, String>),
     /// An event of the session.
@@ -53,7 +53,7 @@ pub enum Msg {
 
 /// The page of a demo.
 #[derive(Default)]
-pub struct DemoPage {
+pub(crate) struct DemoPage {
     demo: Option<(Rc<Demo>, Session)>,
     /// The reason why the file cannot be read, or why this step cannot be played with the chosen controls.
     failure: Option<String>,

@@ -28,7 +28,7 @@ const HISTORY: usize = 30;
 const TYPED_MAX: usize = 100;
 
 /// A message to the console.
-pub enum Msg {
+pub(crate) enum Msg {
     /// The user selected another client.
     Client(String),
     /// The user selected another node.
@@ -57,18 +57,18 @@ pub enum Msg {
 
 /// The console's properties.
 #[derive(Clone, PartialEq, Properties)]
-pub struct Props {
+pub(crate) struct Props {
     /// The model and the callback for user actions.
-    pub panel: PanelProps,
+    pub(crate) panel: PanelProps,
     /// The current lesson, which restricts the allowed requests.
-    pub lesson: Option<Rc<Handout>>,
+    pub(crate) lesson: Option<Rc<Handout>>,
     /// A count of client selections on the stage, and the client selected last.
-    pub asker: (u32, &'static str),
+    pub(crate) asker: (u32, &'static str),
 }
 
 /// The console.
 #[derive(Default)]
-pub struct Console {
+pub(crate) struct Console {
     client: String,
     node: Option<String>,
     line: String,

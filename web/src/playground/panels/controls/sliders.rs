@@ -16,13 +16,13 @@ const TOKENS_MAX: u16 = 256;
 
 /// The sliders' properties.
 #[derive(Clone, PartialEq, Properties)]
-pub struct Props {
+pub(crate) struct Props {
     /// The current run's setting.
-    pub setting: Setting,
+    pub(crate) setting: Setting,
     /// The lesson's tools.
-    pub tools: Vec<LessonTool>,
+    pub(crate) tools: Vec<LessonTool>,
     /// The callback for user actions.
-    pub tell: Dispatch,
+    pub(crate) tell: Dispatch,
 }
 
 /// The sliders' values.
@@ -59,7 +59,7 @@ impl Numbers {
 
 /// Renders the sliders, or nothing if the lesson allows none.
 #[component]
-pub fn Choosing(props: &Props) -> Html {
+pub(crate) fn Choosing(props: &Props) -> Html {
     let Props { setting, tools, tell: dispatch } = props;
     let shown = Numbers::of(setting);
     let chosen = use_state(|| shown);

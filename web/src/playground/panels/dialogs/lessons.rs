@@ -10,16 +10,16 @@ use crate::text::format;
 
 /// The list's properties.
 #[derive(Clone, PartialEq, Properties)]
-pub struct Props {
+pub(crate) struct Props {
     /// The solved lessons.
-    pub progress: Progress,
+    pub(crate) progress: Progress,
     /// The callback for user actions.
-    pub tell: Dispatch,
+    pub(crate) tell: Dispatch,
 }
 
 /// Renders the list of lessons.
 #[component]
-pub fn LessonList(props: &Props) -> Html {
+pub(crate) fn LessonList(props: &Props) -> Html {
     let row = |lesson: &Entry| {
         let (id, solved) = (lesson.id, props.progress.actions(lesson.id));
         let onclick = props.tell.reform(move |_: MouseEvent| Msg::Lesson(LessonMsg::Begin(id)));

@@ -1,7 +1,7 @@
 //! The modal dialogs. `modal` is their frame, and each other file is the content of one.
 
-pub mod lessons;
-pub mod modal;
-pub mod palette;
+pub(crate) mod lessons;
+pub(crate) mod modal;
+pub(crate) mod palette;
 pub mod settings;
-pub mod share;
+pub(crate) mod share;

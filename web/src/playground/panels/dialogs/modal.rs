@@ -16,29 +16,29 @@ use crate::playground::msg::{Dialog, Dispatch, Msg};
 
 /// A dialog's properties.
 #[derive(Clone, PartialEq, Properties)]
-pub struct Props {
+pub(crate) struct Props {
     /// The dialog to show.
-    pub dialog: Dialog,
+    pub(crate) dialog: Dialog,
     /// The sequence number of this opening, also used as the element key. Each opening needs its own element, because
     /// the browser reports a close asynchronously.
-    pub opening: u32,
+    pub(crate) opening: u32,
     /// The model to show.
-    pub snapshot: Snapshot,
+    pub(crate) snapshot: Snapshot,
     /// The run as encoded by `share`, if it was requested.
-    pub run: AttrValue,
+    pub(crate) run: AttrValue,
     /// The current lesson.
-    pub course: Option<Course>,
+    pub(crate) course: Option<Course>,
     /// The solved lessons.
-    pub progress: Progress,
+    pub(crate) progress: Progress,
     /// The current remark, repeated here because the dialog would hide it.
-    pub remark: Option<String>,
+    pub(crate) remark: Option<String>,
     /// The callback for user actions.
-    pub tell: Dispatch,
+    pub(crate) tell: Dispatch,
 }
 
 /// Renders a modal dialog that stays open while it is mounted.
 #[component]
-pub fn OpenDialog(props: &Props) -> Html {
+pub(crate) fn OpenDialog(props: &Props) -> Html {
     let node = use_node_ref();
     use_effect_with(node.clone(), |node| {
         let element = node.cast::<HtmlDialogElement>();

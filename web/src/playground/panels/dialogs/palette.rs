@@ -12,7 +12,7 @@ use crate::views::common::msg::filter_map;
 
 /// Renders the command palette.
 #[component]
-pub fn Palette(props: &PanelProps) -> Html {
+pub(crate) fn Palette(props: &PanelProps) -> Html {
     let typed = use_state(String::new);
     let at = use_state(|| 0_usize);
     let offers = palette::find(&typed, &props.snapshot.model.borrow());

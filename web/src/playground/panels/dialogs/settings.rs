@@ -11,16 +11,16 @@ use crate::views::common::msg::filter_map;
 
 /// The form's properties.
 #[derive(Clone, PartialEq, Properties)]
-pub struct Props {
+pub(crate) struct Props {
     /// The current run's setting.
-    pub setting: Setting,
+    pub(crate) setting: Setting,
     /// True if there is a previous run.
-    pub has_before: bool,
+    pub(crate) has_before: bool,
     /// True in a lesson, whose setting only its own tools may change.
     #[prop_or_default]
-    pub is_lesson: bool,
+    pub(crate) is_lesson: bool,
     /// The callback for user actions.
-    pub tell: Dispatch,
+    pub(crate) tell: Dispatch,
 }
 
 /// The fields of the form, as typed.
@@ -92,7 +92,7 @@ fn newest_wins() -> Strategies {
 
 /// Renders the settings form.
 #[component]
-pub fn SettingForm(props: &Props) -> Html {
+pub(crate) fn SettingForm(props: &Props) -> Html {
     let fields = use_state(|| Fields::of(&props.setting));
     let checked = fields.setting(&props.setting);
     let change = |change: fn(&mut Fields, String)| {

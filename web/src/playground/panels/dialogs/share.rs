@@ -14,13 +14,13 @@ use crate::render::image::Format;
 
 /// The dialog's properties.
 #[derive(Clone, PartialEq, Properties)]
-pub struct Props {
+pub(crate) struct Props {
     /// The run up to this moment, as encoded by `share`; empty if it has no URL.
-    pub run: AttrValue,
+    pub(crate) run: AttrValue,
     /// The current lesson.
-    pub course: Option<Course>,
+    pub(crate) course: Option<Course>,
     /// The callback for user actions.
-    pub tell: Dispatch,
+    pub(crate) tell: Dispatch,
 }
 
 /// The thing to share.
@@ -70,7 +70,7 @@ impl Choices {
 
 /// Renders the share dialog.
 #[component]
-pub fn Share(props: &Props) -> Html {
+pub(crate) fn Share(props: &Props) -> Html {
     let course = props.course.as_ref();
     let chosen = use_state(|| {
         let kind = if course.is_some() { Kind::Lesson } else { Kind::Moment };
@@ -148,7 +148,7 @@ fn files(dispatch: &Dispatch) -> Html {
 }
 
 /// Renders the button that opens a run, a recording, a lesson or a demo.
-pub fn open_file(dispatch: &Dispatch) -> Html {
+pub(crate) fn open_file(dispatch: &Dispatch) -> Html {
     let dispatch = dispatch.clone();
     let onchange = Callback::from(move |event: Event| {
         let Some(input) = event.target_dyn_into::<HtmlInputElement>() else { return };

@@ -10,7 +10,7 @@ use crate::text::format;
 
 /// Renders the items, or nothing if there is only one branch.
 #[component]
-pub fn Branches(props: &PanelProps) -> Html {
+pub(crate) fn Branches(props: &PanelProps) -> Html {
     let model = props.snapshot.model.borrow();
     let record = &model.record;
     if record.branches.len() < 2 {

@@ -15,7 +15,7 @@ use crate::text::format;
 
 /// Renders the playback controls.
 #[component]
-pub fn Transport(props: &PanelProps) -> Html {
+pub(crate) fn Transport(props: &PanelProps) -> Html {
     let model = props.snapshot.model.borrow();
     let playback = model.playback;
     let does = |shortcut| props.tell.reform(move |_: MouseEvent| Msg::Shortcut(shortcut));

@@ -1,6 +1,6 @@
 //! The controls of simulated time: the playback buttons, the scrubber and the branches of a run.
 
-pub mod branches;
-pub mod buttons;
-pub mod scrubber;
-pub mod timeline;
+pub(crate) mod branches;
+pub(crate) mod buttons;
+pub(crate) mod scrubber;
+pub(crate) mod timeline;

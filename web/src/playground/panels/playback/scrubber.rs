@@ -13,7 +13,7 @@ use crate::text::format;
 
 /// Renders the scrubber.
 #[component]
-pub fn Scrubber(props: &PanelProps) -> Html {
+pub(crate) fn Scrubber(props: &PanelProps) -> Html {
     let model = props.snapshot.model.borrow();
     let playback = model.playback;
     let line = Line::new(playback.begin, playback.end);

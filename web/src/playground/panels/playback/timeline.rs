@@ -9,7 +9,7 @@ use quorate_sim::{Action, DiskFault, MessageFault, Step};
 
 /// The kind of a mark on the timeline.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Mark {
+pub(crate) enum Mark {
     /// A client request.
     Client,
     /// A fault was injected.
@@ -22,23 +22,23 @@ pub enum Mark {
 
 /// The time range of the timeline.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Line {
+pub(crate) struct Line {
     /// The start.
-    pub begin: Time,
+    pub(crate) begin: Time,
     /// The end.
-    pub end: Time,
+    pub(crate) end: Time,
 }
 
 impl Line {
     /// Creates a timeline from the earliest seekable time to the latest reached. It is never empty.
     #[must_use]
-    pub fn new(begin: Time, end: Time) -> Self {
+    pub(crate) fn new(begin: Time, end: Time) -> Self {
         Self { begin, end: end.max(Time(begin.0 + 1)) }
     }
 
     /// Converts a time to a position, in thousandths of the timeline.
     #[must_use]
-    pub fn place(self, at: Time) -> u64 {
+    pub(crate) fn place(self, at: Time) -> u64 {
         let span = u128::from(self.end.0 - self.begin.0);
         let from = u128::from(at.0.clamp(self.begin.0, self.end.0) - self.begin.0);
         u64::try_from(from * 1_000 / span).unwrap_or(1_000)
@@ -46,7 +46,7 @@ impl Line {
 
     /// Converts a position in thousandths of the timeline to the earliest time at it.
     #[must_use]
-    pub fn moment(self, place: u64) -> Time {
+    pub(crate) fn moment(self, place: u64) -> Time {
         let span = u128::from(self.end.0 - self.begin.0);
         let from = (span * u128::from(place.min(1_000))).div_ceil(1_000);
         Time(self.begin.0 + u64::try_from(from).unwrap_or(u64::MAX - self.begin.0))
@@ -55,7 +55,7 @@ impl Line {
 
 /// Classifies an action.
 #[must_use]
-pub const fn mark(action: &Action) -> Mark {
+pub(crate) const fn mark(action: &Action) -> Mark {
     match action {
         Action::Client { .. }
         | Action::Strong { .. }
@@ -92,7 +92,7 @@ fn kinds(steps: &[Step]) -> impl Iterator<Item = (&Step, Mark)> {
 
 /// Returns the marks, at most one per kind and position, so that a thousand actions do not need a thousand elements.
 #[must_use]
-pub fn marks(line: Line, steps: &[Step]) -> Vec<(u64, Mark)> {
+pub(crate) fn marks(line: Line, steps: &[Step]) -> Vec<(u64, Mark)> {
     let mut marks: Vec<_> = kinds(steps).map(|(step, kind)| (line.place(step.at) / 5 * 5, kind)).collect();
     marks.sort_unstable();
     marks.dedup();
@@ -101,7 +101,7 @@ pub fn marks(line: Line, steps: &[Step]) -> Vec<(u64, Mark)> {
 
 /// Returns the faulty intervals, each from a first fault to the remedy that clears the last one.
 #[must_use]
-pub fn broken(line: Line, steps: &[Step]) -> Vec<(u64, u64)> {
+pub(crate) fn broken(line: Line, steps: &[Step]) -> Vec<(u64, u64)> {
     let mut spans = Vec::new();
     let mut since: Option<(u64, u32)> = None;
     for (step, kind) in kinds(steps) {

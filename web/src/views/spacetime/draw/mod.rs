@@ -33,19 +33,19 @@ const ARROWS_MAX: usize = 1_000;
 
 /// Returns the number of lanes for the model.
 #[must_use]
-pub fn lane_count(model: &Model) -> usize {
+pub(crate) fn lane_count(model: &Model) -> usize {
     positions::lane_count(model.view.nodes.len(), model.clients().len())
 }
 
 /// Returns the lanes of the space-time diagram for a canvas of this size.
 #[must_use]
-pub fn lanes(model: &Model, (width, height): (f64, f64), now: Time) -> Lanes {
+pub(crate) fn lanes(model: &Model, (width, height): (f64, f64), now: Time) -> Lanes {
     Lanes::new(width, height, height > width, lane_count(model), now, Scale::of(model, now))
 }
 
 /// Draws the diagram, and reports whether its messages are aggregated.
 #[must_use]
-pub fn canvas_content(model: &Model, lanes: &Lanes) -> CanvasContent {
+pub(crate) fn canvas_content(model: &Model, lanes: &Lanes) -> CanvasContent {
     let mut list = DrawList::default();
     let (cast, emphasis) = (LaneMap::new(model), Emphasis::of(model));
     let scene = Scene { model, lanes, cast, emphasis, notes: RefCell::default() };
