@@ -1,11 +1,11 @@
 //! `quorate lock`: the command's environment, and the guarantee that it never outlives the lock.
 
 use std::fs;
-use std::io::{BufRead as _, BufReader, Write as _};
+use std::io::{self, BufRead as _, BufReader, Write as _};
 use std::os::unix::process::CommandExt as _;
 use std::process::{Command, Stdio};
 
-use nix::sys::signal::{Signal, kill, killpg};
+use nix::sys::signal::{SigHandler, Signal, kill, killpg, signal};
 use nix::unistd::Pid;
 use quorate_local::Process;
 
@@ -20,6 +20,16 @@ fn lock(node: &Node, arguments: &[&str], command: &[&str]) -> Command {
     lock
 }
 
+/// Undoes what the suite may have inherited: a background job ignores SIGINT and SIGQUIT, and `nohup` ignores SIGHUP.
+/// `quorate lock` does not forward an ignored signal, and a shell cannot trap one.
+fn restore_default_signals() -> io::Result<()> {
+    for inherited in [Signal::SIGINT, Signal::SIGQUIT, Signal::SIGHUP, Signal::SIGTERM] {
+        // SAFETY: no handler is installed.
+        unsafe { signal(inherited, SigHandler::SigDfl) }?;
+    }
+    Ok(())
+}
+
 /// A running `quorate lock`, and the first line that its script printed.
 struct Holder(Process, String);
 
@@ -29,6 +39,8 @@ impl Holder {
     }
 
     fn of(command: &mut Command) -> Self {
+        // SAFETY: the closure only calls `signal`, which is allowed between fork and exec.
+        unsafe { command.pre_exec(restore_default_signals) };
         let mut child =
             Process::spawn(command.stdin(Stdio::piped()).stdout(Stdio::piped()).process_group(0)).expect("starts");
         let mut line = String::new();
