@@ -26,10 +26,9 @@ fn main() {
     commit::export(&root, is_release);
     if !is_release {
         println!("cargo::rustc-env=QUORATE_PAGE_DIRECTORY={}", root.join("dist").display());
-        return;
     }
     #[cfg(feature = "page")]
-    if let Err(error) = release::embed_page(&root) {
+    if is_release && let Err(error) = release::embed_page(&root) {
         println!("cargo::error={error}");
         std::process::exit(1);
     }

@@ -65,7 +65,7 @@ impl VersionVector {
 
     /// Returns `true` if the vector covers no dot.
     #[must_use]
-    pub(crate) fn is_empty(&self) -> bool {
+    pub fn is_empty(&self) -> bool {
         self.ranges.is_empty()
     }
 

@@ -12,7 +12,7 @@ use crate::views::with_controls::StageWithControls;
 
 /// Renders the stage.
 #[component]
-pub(crate) fn StagePane(props: &StageProps) -> Html {
+pub fn StagePane(props: &StageProps) -> Html {
     let model = props.snapshot.model.borrow();
     html! {
         <section class="stage" aria-label="Stage" data-view={model.stage.label()}>

@@ -37,6 +37,6 @@ pub(crate) use membership::member;
 pub(crate) use node_status::NodeStatus;
 pub(crate) use pacing_state::Pacing;
 pub use selection::Selection;
-pub(crate) use snapshot::Snapshot;
+pub use snapshot::Snapshot;
 pub use stage_view::StageView;
 pub use state::Model;

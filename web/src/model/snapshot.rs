@@ -7,11 +7,11 @@ use super::Model;
 
 /// The model at one revision. Components compare the revision, not the contents.
 #[derive(Clone)]
-pub(crate) struct Snapshot {
+pub struct Snapshot {
     /// The state of the UI.
-    pub(crate) model: Rc<RefCell<Model>>,
+    pub model: Rc<RefCell<Model>>,
     /// Incremented on every change that the panels should show.
-    pub(crate) revision: u64,
+    pub revision: u64,
 }
 
 impl PartialEq for Snapshot {

@@ -63,7 +63,7 @@ pub struct Model {
     /// The target of a seek in progress.
     pub(crate) sought: Option<Time>,
     /// The cluster.
-    pub(crate) view: ClusterView,
+    pub view: ClusterView,
     /// The stored keys and the previous ring, which only the simulator knows.
     pub(crate) distribution: Distribution,
     /// The watched key.
@@ -81,7 +81,7 @@ pub struct Model {
     /// The key of the lesson, which the stage shows even while a node is selected.
     pub(crate) topic: Option<Key>,
     /// The view on the stage.
-    pub(crate) stage: StageView,
+    pub stage: StageView,
     /// The subject of its drawing.
     pub(crate) focus: Focus,
     /// The Merkle trees that the user chose.
@@ -140,7 +140,7 @@ impl Model {
     }
 
     /// Applies an update received at browser time `wall_ms`. Updates from an earlier run are dropped.
-    pub(crate) fn absorb(&mut self, update: Update, wall_ms: f64) {
+    pub fn absorb(&mut self, update: Update, wall_ms: f64) {
         match update {
             Update::Clock(playback) if playback.run == self.playback.run => {
                 self.playback = playback;

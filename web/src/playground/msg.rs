@@ -13,7 +13,7 @@ use crate::playground::palette::Taken;
 use crate::views::common::msg::ViewMsg;
 
 /// A message to the app: a user action or a Worker's response.
-pub(crate) enum Msg {
+pub enum Msg {
     /// An update from the simulated cluster; `None` once its Worker has failed.
     Heard(Option<Response>),
     /// A response from the file Worker; `None` once it has failed.
@@ -64,7 +64,7 @@ pub(crate) fn shortcut_item(label: &str, shortcut: Shortcut, dispatch: &Dispatch
 
 /// An action in a lesson.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum LessonMsg {
+pub enum LessonMsg {
     /// Starts the built-in lesson with this id.
     Begin(&'static str),
     /// Shows the next tip.
@@ -85,7 +85,7 @@ pub(crate) enum LessonMsg {
 
 /// A dialog.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Dialog {
+pub enum Dialog {
     /// The setting of a new run.
     NewRun,
     /// Sharing the run as a link or a file.

@@ -320,7 +320,7 @@ impl Style {
 
 /// A shape with its style.
 #[derive(Clone, Debug, PartialEq)]
-pub(crate) struct Mark {
+pub struct Mark {
     /// The shape.
     pub(crate) shape: Shape,
     /// The style.
@@ -331,7 +331,7 @@ pub(crate) struct Mark {
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct DrawList {
     /// The marks.
-    pub(crate) marks: Vec<Mark>,
+    pub marks: Vec<Mark>,
 }
 
 impl DrawList {

@@ -50,7 +50,7 @@ impl<'a> Demo<'a> {
         let page = self.nodes.endpoints()[0].0.to_string();
         self.say(out, &format!("{} nodes formed a cluster: http://{page}/", self.arguments.nodes()))?;
         let (stock, statistics) = Load::fill("stock", self.nodes.endpoints(), FILLERS, self.arguments.keys).await;
-        self.say(out, &format!("{} keys preloaded; starting {} clients", stock.len(), PACE.clients))?;
+        self.say(out, &format!("{} keys preloaded; starting {} clients", stock.count(), PACE.clients))?;
         report.phases.push(Phase { name: "preload".into(), statistics });
 
         let load = Load::start("show", self.nodes.endpoints(), PACE);
@@ -66,13 +66,13 @@ impl<'a> Demo<'a> {
         let (written, statistics) = load.stop().await;
         report.phases.push(Phase { name: "steady state again".into(), statistics });
 
-        self.say(out, &format!("reading back all {} acknowledged writes", stock.len() + written.len()))?;
+        self.say(out, &format!("reading back all {} acknowledged writes", stock.count() + written.count()))?;
         self.wait_for_all("the outboxes are empty", async |node| {
             views::backlog(node).await.is_some_and(|(keys, _)| keys == 0)
         })
         .await?;
         for written in [&stock, &written] {
-            report.acknowledged += written.len();
+            report.acknowledged += written.count();
             for region in self.arguments.regions() {
                 report.lost.extend(written.read_back(&self.nodes.endpoints_in(region)).await);
             }

@@ -42,7 +42,7 @@ impl Written {
 
     /// Returns the number of writes.
     #[must_use]
-    pub const fn len(&self) -> usize {
+    pub const fn count(&self) -> usize {
         self.numbers.len()
     }
 

@@ -35,8 +35,8 @@ impl Clients {
 
     /// Waits until `count` more writes have been acknowledged.
     pub(crate) fn wait_writes(&self, count: usize) {
-        let before = self.load().written().len();
-        wait_until("the clients make progress", || self.load().written().len() >= before + count);
+        let before = self.load().written().count();
+        wait_until("the clients make progress", || self.load().written().count() >= before + count);
     }
 
     /// Like `read_back`, and no request may have been late.
@@ -57,8 +57,8 @@ impl Clients {
             let lost = written.read_back(&endpoints).await;
             (written, statistics, lost)
         });
-        assert!(lost.is_empty(), "{} of {} were lost: {lost:?}", lost.len(), written.len());
-        assert!(written.len() >= least, "only {} writes were acknowledged", written.len());
+        assert!(lost.is_empty(), "{} of {} were lost: {lost:?}", lost.len(), written.count());
+        assert!(written.count() >= least, "only {} writes were acknowledged", written.count());
         println!("{statistics:?}");
         statistics
     }

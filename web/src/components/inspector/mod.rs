@@ -27,16 +27,16 @@ use crate::views::ring::region_link;
 
 /// The inspector's properties.
 #[derive(Clone, PartialEq, Properties)]
-pub(crate) struct Props {
+pub struct Props {
     /// The model to show.
-    pub(crate) snapshot: Snapshot,
+    pub snapshot: Snapshot,
     /// The callback for user actions.
-    pub(crate) tell: Dispatch,
+    pub tell: Dispatch,
 }
 
 /// Renders the inspector.
 #[component]
-pub(crate) fn Inspector(props: &Props) -> Html {
+pub fn Inspector(props: &Props) -> Html {
     let model = props.snapshot.model.borrow();
     let dispatch = &props.tell;
     let with_requests = use_state(|| false);

@@ -7,7 +7,7 @@ use crate::model::Selection;
 
 /// The action of a palette entry.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Taken {
+pub enum Taken {
     /// Triggers a shortcut.
     Shortcut(Shortcut),
     /// Selects something for the inspector.

@@ -12,16 +12,16 @@ use crate::views::common::msg::ViewMsg;
 
 /// The header's properties.
 #[derive(Clone, PartialEq, Properties)]
-pub(crate) struct Props {
+pub struct Props {
     /// The model to show.
-    pub(crate) snapshot: Snapshot,
+    pub snapshot: Snapshot,
     /// The callback for user actions.
-    pub(crate) tell: Dispatch,
+    pub tell: Dispatch,
 }
 
 /// Renders the header.
 #[component]
-pub(crate) fn Header(props: &Props) -> Html {
+pub fn Header(props: &Props) -> Html {
     let model = props.snapshot.model.borrow();
     let does = |shortcut| props.tell.reform(move |_: MouseEvent| Msg::Shortcut(shortcut));
     html! {

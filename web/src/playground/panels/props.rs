@@ -7,9 +7,9 @@ use crate::playground::msg::Dispatch;
 
 /// The properties that most panels share.
 #[derive(Clone, PartialEq, Properties)]
-pub(crate) struct PanelProps {
+pub struct PanelProps {
     /// The model to show.
-    pub(crate) snapshot: Snapshot,
+    pub snapshot: Snapshot,
     /// The callback for user actions.
-    pub(crate) tell: Dispatch,
+    pub tell: Dispatch,
 }

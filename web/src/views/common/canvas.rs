@@ -24,9 +24,9 @@ const COUNTED_STEP_MS: f64 = 50.0;
 
 /// The content of a canvas at one time.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct CanvasContent {
+pub struct CanvasContent {
     /// The draw list.
-    pub(crate) list: DrawList,
+    pub list: DrawList,
     /// True if messages are aggregated, because they are too fast or too many to follow.
     pub(crate) flow: bool,
 }

@@ -17,9 +17,9 @@ pub(crate) type Draw = fn(&Model, Size, Time) -> Sheet;
 
 /// A picture of one idea, computed from the cluster's state and events.
 #[derive(Clone, Copy)]
-pub(crate) struct Drawing {
+pub struct Drawing {
     /// Draws it. The whole canvas is its own.
-    pub(crate) draw: Draw,
+    pub draw: Draw,
     /// True if it moves with simulated time, and must be painted on every animation frame.
     pub(crate) is_animated: bool,
     /// Its optional parts.
@@ -54,7 +54,7 @@ pub struct Size {
 impl Size {
     /// Creates a size.
     #[must_use]
-    pub(crate) const fn new(width: f64, height: f64) -> Self {
+    pub const fn new(width: f64, height: f64) -> Self {
         Self { width, height }
     }
 

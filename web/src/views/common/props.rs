@@ -7,16 +7,16 @@ use crate::views::common::msg::Dispatch;
 
 /// The properties of the stage, of each of its views and of the space-time diagram.
 #[derive(Clone, PartialEq, Properties)]
-pub(crate) struct StageProps {
+pub struct StageProps {
     /// The model to show.
-    pub(crate) snapshot: Snapshot,
+    pub snapshot: Snapshot,
     /// The callback for user actions.
-    pub(crate) tell: Dispatch,
+    pub tell: Dispatch,
     /// The number of theme changes so far.
-    pub(crate) theme: u32,
+    pub theme: u32,
     /// True if the user prefers reduced motion.
-    pub(crate) reduced_motion: bool,
+    pub reduced_motion: bool,
     /// The error to show if the simulator has failed.
     #[prop_or_default]
-    pub(crate) failure: Option<String>,
+    pub failure: Option<String>,
 }

@@ -38,7 +38,7 @@ const ROUNDS: Layer = Layer { name: "rounds", label: Some("Spread per round"), i
 const RUMOUR_SHOWN_FOR: Duration = Duration::from_secs(2);
 
 /// The drawing of gossip and failure detection.
-pub(crate) const DRAWING: Drawing = Drawing {
+pub const DRAWING: Drawing = Drawing {
     draw,
     is_animated: true,
     layers: &[NODES, PROBES, RUMOUR, INCARNATIONS, MATRIX, ROUNDS],

@@ -28,5 +28,5 @@ mod walk;
 use crate::views::common::drawing::Drawing;
 
 /// The drawing of the ring.
-pub(crate) const DRAWING: Drawing =
+pub const DRAWING: Drawing =
     Drawing { draw: draw::draw, is_animated: true, layers: &layers::ALL, facts: facts::of, controls: None };

@@ -13,7 +13,7 @@ const TICK_SPACING: f64 = 110.0;
 
 /// The positions of the lanes and the time range that they show.
 #[derive(Clone, Debug, PartialEq)]
-pub(crate) struct Lanes {
+pub struct Lanes {
     /// Size across the lanes and along them, in pixels.
     across: f64,
     along: f64,

@@ -21,7 +21,7 @@ pub(crate) mod positions;
 mod scale;
 mod scene;
 
-pub(crate) use draw::{canvas_content, lanes};
+pub use draw::{canvas_content, lanes};
 pub(crate) use folded_gossip::unfolded;
 pub(crate) use lanes::Lanes;
 pub(crate) use positions::under;

@@ -28,7 +28,7 @@ use crate::render::draw_list::{Style, Token};
 use crate::views::cluster::Cluster;
 
 /// The drawing of vector clocks.
-pub(crate) const DRAWING: Drawing = Drawing {
+pub const DRAWING: Drawing = Drawing {
     draw,
     is_animated: false,
     layers: &[VECTORS, COMPARISON, CONTEXTS, CLUSTER, WALL_CLOCKS, CONTENTS, OUTCOMES],

@@ -12,7 +12,7 @@ use crate::text::format;
 
 /// Renders the request options.
 #[component]
-pub(crate) fn ConsistencyPanel(props: &PanelProps) -> Html {
+pub fn ConsistencyPanel(props: &PanelProps) -> Html {
     let model = props.snapshot.model.borrow();
     let (replication, consistency) = (model.replication(), model.asking);
     let set = props.tell.reform(Msg::Asking);

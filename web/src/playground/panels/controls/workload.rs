@@ -11,7 +11,7 @@ use crate::views::common::msg::filter_map;
 
 /// Renders the workload controls.
 #[component]
-pub(crate) fn WorkloadPanel(props: &PanelProps) -> Html {
+pub fn WorkloadPanel(props: &PanelProps) -> Html {
     let running = props.snapshot.model.borrow().playback.workload;
     let chosen = use_state(Workload::default);
     let workload = running.unwrap_or(*chosen);

@@ -11,16 +11,16 @@ use crate::views::common::msg::filter_map;
 
 /// The form's properties.
 #[derive(Clone, PartialEq, Properties)]
-pub(crate) struct Props {
+pub struct Props {
     /// The current run's setting.
-    pub(crate) setting: Setting,
+    pub setting: Setting,
     /// True if there is a previous run.
-    pub(crate) has_before: bool,
+    pub has_before: bool,
     /// True in a lesson, whose setting only its own tools may change.
     #[prop_or_default]
-    pub(crate) is_lesson: bool,
+    pub is_lesson: bool,
     /// The callback for user actions.
-    pub(crate) tell: Dispatch,
+    pub tell: Dispatch,
 }
 
 /// The fields of the form, as typed.
@@ -92,7 +92,7 @@ fn newest_wins() -> Strategies {
 
 /// Renders the settings form.
 #[component]
-pub(crate) fn SettingForm(props: &Props) -> Html {
+pub fn SettingForm(props: &Props) -> Html {
     let fields = use_state(|| Fields::of(&props.setting));
     let checked = fields.setting(&props.setting);
     let change = |change: fn(&mut Fields, String)| {

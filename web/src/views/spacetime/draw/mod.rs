@@ -39,13 +39,13 @@ pub(crate) fn lane_count(model: &Model) -> usize {
 
 /// Returns the lanes of the space-time diagram for a canvas of this size.
 #[must_use]
-pub(crate) fn lanes(model: &Model, (width, height): (f64, f64), now: Time) -> Lanes {
+pub fn lanes(model: &Model, (width, height): (f64, f64), now: Time) -> Lanes {
     Lanes::new(width, height, height > width, lane_count(model), now, Scale::of(model, now))
 }
 
 /// Draws the diagram, and reports whether its messages are aggregated.
 #[must_use]
-pub(crate) fn canvas_content(model: &Model, lanes: &Lanes) -> CanvasContent {
+pub fn canvas_content(model: &Model, lanes: &Lanes) -> CanvasContent {
     let mut list = DrawList::default();
     let (cast, emphasis) = (LaneMap::new(model), Emphasis::of(model));
     let scene = Scene { model, lanes, cast, emphasis, notes: RefCell::default() };
