@@ -16,7 +16,7 @@ use tokio::sync::mpsc;
 
 use super::arrival::Arrival;
 use super::callers::{Callers, respond};
-use super::clock::Clock;
+use super::clock::{Clock, WallClock};
 use super::early::Early;
 use super::event_sink::EventSink;
 use super::fatal::die;
@@ -45,6 +45,7 @@ pub(super) struct ShardMachine {
     /// Clients that wait for a page of keys.
     listed: HashMap<Token, PageSender>,
     next_list: u64,
+    wall: WallClock,
     wall_due: Time,
     log: trace::Data,
     witness: EventSink,
@@ -66,7 +67,23 @@ impl ShardMachine {
         }
         let (callers, listed, log, spans, turn, early) = Default::default();
         let (next_list, wall_due) = (0, Time::ZERO);
-        Self { shard, clock, outbox, control, callers, listed, next_list, wall_due, log, witness, spans, turn, early }
+        let wall = WallClock::default();
+        Self {
+            shard,
+            clock,
+            outbox,
+            control,
+            callers,
+            listed,
+            next_list,
+            wall,
+            wall_due,
+            log,
+            witness,
+            spans,
+            turn,
+            early,
+        }
     }
 
     fn step(&mut self, now: Time, input: Input) -> Due {
@@ -213,7 +230,8 @@ impl Machine for ShardMachine {
         let mut due = Due::default();
         if now >= self.wall_due {
             self.wall_due = now + WALL_INTERVAL;
-            due = self.step(now, Input::Wall(self.clock.wall()));
+            let wall = self.wall.read(&self.clock, now);
+            due = self.step(now, Input::Wall(wall));
         }
         for arrival in self.early.release(now, self.shard.routing().is_some()) {
             due.add(self.receive(now, &arrival));

@@ -2,10 +2,11 @@
 
 use std::collections::BTreeSet;
 use std::thread;
+use std::time::Instant;
 
 use super::databases::scan;
 use super::{Client, Value, eventual, start};
-use crate::support::{Node, wait_until};
+use crate::support::{Node, TIMEOUT, wait_until};
 
 const FULL: &str = "-ERR the set or map would have 1001 members";
 
@@ -15,6 +16,7 @@ fn one_node_serves_counters_hashes_and_sets() {
     let node = &cluster.nodes[0];
     each_type_is_scanned_and_readable_over_http(node);
     a_window_keeps_its_ttl_and_starts_afresh(node);
+    a_counter_that_a_read_found_expired_never_continues(node);
     a_full_set_allows_reads_and_removals(node);
     simultaneous_increments_each_count_once(node);
 }
@@ -49,6 +51,22 @@ fn a_window_keeps_its_ttl_and_starts_afresh(node: &Node) {
     ]);
     wait_until("the window ends", || client.run("GET window") == "nil");
     client.expect(&[("INCR window", ":1"), ("TTL window", ":-1")]);
+}
+
+/// The increment must follow within a millisecond, so the reads do not pause.
+fn a_counter_that_a_read_found_expired_never_continues(node: &Node) {
+    let mut client = eventual(node);
+    for window in 0..200 {
+        client.expect(&[
+            (&format!("INCRBY w{window} 2"), ":2"),
+            (&format!("PEXPIRE w{window} {}", 1 + window % 3), ":1"),
+        ]);
+        let start = Instant::now();
+        while client.run(&format!("GET w{window}")) != "nil" {
+            assert!(start.elapsed() < TIMEOUT, "the window ends");
+        }
+        client.expect(&[(&format!("INCR w{window}"), ":1")]);
+    }
 }
 
 fn a_full_set_allows_reads_and_removals(node: &Node) {
