@@ -4,6 +4,10 @@ on:
   push:
     branches: [main]
   pull_request:
+  # These runs add the exhaustive repetitions.
+  schedule:
+    - cron: "17 3 * * *"
+  workflow_dispatch:
 
 permissions:
   contents: read
@@ -29,3 +33,6 @@ jobs:
           generate-run-shell: false
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - run: bash .ci/run
+        if: github.event_name == 'push' || github.event_name == 'pull_request'
+      - run: cargo xtask test --all
+        if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'

@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { describe, test } from "node:test";
 import { audit } from "./axe.mjs";
+import { IS_EXHAUSTIVE } from "./harness.mjs";
 import { cluster, faulty, pages, showView } from "./pages.mjs";
 import { press } from "./stage.mjs";
 
@@ -94,13 +95,15 @@ const SCREENS = [
   ["a phone’s console", PHONE, pane("Requests")],
 ];
 
+const THEMES = ["light", "dark"];
+
 describe("nothing is wrong, in the light and in the dark, with", () => {
-  for (const [name, options, lead] of SCREENS) {
+  for (const [index, [name, options, lead]] of SCREENS.entries()) {
     test(name, () =>
       onPage(options, async (page) => {
         await lead(page);
         const found = [];
-        for (const colorScheme of ["light", "dark"]) {
+        for (const colorScheme of IS_EXHAUSTIVE ? THEMES : [THEMES[index % 2]]) {
           await page.emulateMedia({ colorScheme });
           const violations = await audit(page);
           for (const { id, help, nodes } of violations) {

@@ -3,6 +3,7 @@
 import assert from "node:assert/strict";
 import { readFile, readdir } from "node:fs/promises";
 import { describe, test } from "node:test";
+import { IS_EXHAUSTIVE } from "./harness.mjs";
 import { pages, shared, speedUp } from "./pages.mjs";
 import { entries, request, touch } from "./stage.mjs";
 
@@ -18,6 +19,12 @@ const closed = (page) => page.locator("dialog[open]").waitFor({ state: "detached
 async function lessons() {
   const names = (await readdir(DIRECTORY)).filter((name) => name.endsWith(".json"));
   return Promise.all(names.sort().map(async (name) => JSON.parse(await readFile(new URL(name, DIRECTORY), "utf8"))));
+}
+
+/** Usually one lesson for each view: the protocol tests play the solutions and mistakes of all. */
+async function playedLessons() {
+  const all = await lessons();
+  return all.filter((each) => IS_EXHAUSTIVE || each === all.findLast(({ view }) => view === each.view));
 }
 
 /** A pattern for a text of a lesson whose places in braces are filled by what happened. */
@@ -110,7 +117,7 @@ async function assertInSight(page, id) {
 describe("every lesson", () => {
   test("is solved by taps on a phone, with its drawing, scenario and goal in sight", () =>
     onPage(PHONE, async (page) => {
-      for (const each of await lessons()) {
+      for (const each of await playedLessons()) {
         await begin(page, each);
         await page.locator(`.stage[data-view="${VIEWS[each.view]}"]`).waitFor();
         assert.match(await page.getByRole("link", { name: "Demo", exact: true }).getAttribute("href"), /^#demo=/);
@@ -153,7 +160,7 @@ describe("every lesson", () => {
 
   test("answers a common mistake, and is not solved by it", () =>
     onPage(DESK, async (page) => {
-      for (const each of await lessons()) {
+      for (const each of await playedLessons()) {
         const [near] = each.near;
         const { example: solution, chosen, say } = near;
         // The mistake in place of the solution: the page plays it in the same way.

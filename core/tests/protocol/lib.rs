@@ -1,5 +1,5 @@
-//! Helpers shared by the protocol tests: node names, and the location of the recorded schedules. Also the core's
-//! fuzz targets.
+//! Helpers shared by the protocol tests: node names, the number of repetitions, and the location of the recorded
+//! schedules. Also the core's fuzz targets.
 
 pub mod untrusted;
 
@@ -10,6 +10,11 @@ use quorate_core::id::NodeId;
 /// Returns the directory of the recorded schedules.
 pub fn schedules() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("schedules")
+}
+
+/// Returns how often a test repeats its check: `exhaustive` times under `cargo xtask test --all`, otherwise `usual`.
+pub fn repetitions<T>(usual: T, exhaustive: T) -> T {
+    if std::env::var_os("QUORATE_EXHAUSTIVE").is_some() { exhaustive } else { usual }
 }
 
 /// Returns the node id with this name.

@@ -10,7 +10,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use quorate_core::planted::{PlantedBug, RegionBug};
-use quorate_protocol::schedules;
+use quorate_protocol::{repetitions, schedules};
 use quorate_sim::{Invariant, Mode, Recorded, Schedule};
 use serde_json::json;
 
@@ -42,10 +42,12 @@ fn recorded_schedules_violate_no_invariant() {
     assert_no_violation(files.iter().map(|file| (file.display().to_string(), read(file).schedule)));
 }
 
+/// Any change to the generator gives a seed another run, so the old ones are little more than further seeds.
 #[test]
 fn seeds_that_have_failed_violate_no_invariant() {
     let lines = include_str!("../failed-seeds.txt").lines().filter(|line| !line.starts_with('#'));
-    assert_no_violation(lines.map(|line| {
+    let latest = lines.rev().take(repetitions(10, usize::MAX));
+    assert_no_violation(latest.map(|line| {
         let (seed, mode) = match line.split_once(' ') {
             None => (line, Mode::Safety),
             Some((seed, "--liveness")) => (seed, Mode::Liveness),

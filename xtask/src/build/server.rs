@@ -2,6 +2,7 @@
 //!
 //! It does not start nodes.
 
+use std::env;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
@@ -14,19 +15,34 @@ use crate::support::{command, tools};
 /// The features of all non-release builds. They are the same everywhere, because any other set would rebuild most of
 /// the workspace.
 pub(crate) const DEV_FEATURES: [&str; 2] = ["--no-default-features", "--features=quorate/planted"];
-/// The packages that Cargo builds for tests, fixed for the same reason. The core's unit tests are built separately,
-/// because they are not optimised.
-pub(crate) const TEST_PACKAGES: [&str; 7] = [
+/// The packages that Cargo builds for tests, fixed for the same reason.
+const TEST_PACKAGES: [&str; 6] = [
     "--workspace",
     "--exclude=xtask",
     "--exclude=xtask-bindgen",
     "--exclude=xtask-others",
-    "--exclude=quorate-core",
     DEV_FEATURES[0],
     DEV_FEATURES[1],
 ];
-/// The binaries that tests run: the server, which is built along with its process tests, and the torture test.
-pub(crate) const PROCESSES: [&str; 2] = ["--test=processes", "--example=torture"];
+/// The variable that holds the seed of the property tests.
+const PROPERTY_SEED: &str = "PROPTEST_RNG_SEED";
+/// The unit tests of all packages.
+pub(crate) const UNITS: &[&str] = &["--lib"];
+/// The core's integration tests.
+pub(crate) const PROTOCOL: &[&str] = &["--test=protocol"];
+/// The process tests, along with which the server is built, and the tests of the torture test.
+pub(crate) const PROCESSES: &[&str] = &["--test=processes", "--example=torture"];
+
+/// Returns the `cargo test` command for some of these targets. All share one build.
+pub(crate) fn tests(workspace: &Workspace, targets: &[&str]) -> Command {
+    let mut cargo = workspace.cargo_for_tests();
+    cargo.args(["test", "--no-fail-fast"]).args(TEST_PACKAGES).args(targets);
+    // Fixed, like the simulator's seeds, so that a rerun cannot hide a failure.
+    if env::var_os(PROPERTY_SEED).is_none() {
+        cargo.env(PROPERTY_SEED, "1");
+    }
+    cargo
+}
 
 /// Builds the server as quickly as possible: unoptimised, and reading the web UI from `dist/`.
 pub(crate) fn for_dev(workspace: &Workspace, progress: &mut Progress) -> Result<PathBuf> {
@@ -41,15 +57,13 @@ pub(crate) fn for_dev(workspace: &Workspace, progress: &mut Progress) -> Result<
 
 /// Builds the server that the process tests run, with a core that is fast enough to simulate minutes.
 pub(crate) fn for_tests(workspace: &Workspace, progress: &mut Progress) -> Result<PathBuf> {
-    progress.part("server, test build", |_| {
-        command::run(workspace.cargo().args(["test", "--no-run"]).args(TEST_PACKAGES).args(PROCESSES))
-    })?;
+    progress.part("server, test build", |_| command::run(tests(workspace, PROCESSES).arg("--no-run")))?;
     Ok(debug(workspace))
 }
 
 /// Builds an example of any package, reusing the test build.
 pub(crate) fn example_for_tests(workspace: &Workspace, name: &str) -> Result<PathBuf> {
-    let mut cargo = workspace.cargo();
+    let mut cargo = workspace.cargo_for_tests();
     command::run(cargo.args(["build", "--profile=test"]).args(TEST_PACKAGES).arg(format!("--example={name}")))?;
     Ok(workspace.target().join("debug/examples").join(name))
 }

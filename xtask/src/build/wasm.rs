@@ -16,9 +16,6 @@ use crate::support::workspace::Workspace;
 /// Outside a release, all binaries share the core with planted bugs, so that it is compiled once.
 const PLANTED: &str = "--features=quorate-web/planted";
 
-/// Optimised for size, the core builds sooner.
-const CORE_FOR_TESTS: &str = r#"--config=profile.test.package.quorate-core.opt-level="s""#;
-
 /// Builds the web UI's binaries, unoptimised.
 pub(crate) fn for_dev(workspace: &Workspace) -> Result<Artifacts> {
     let mut cargo = workspace.cargo();
@@ -28,8 +25,8 @@ pub(crate) fn for_dev(workspace: &Workspace) -> Result<Artifacts> {
 
 /// Builds everything for the tests, with a core that is fast enough to simulate minutes.
 pub(crate) fn for_tests(workspace: &Workspace) -> Result<Artifacts> {
-    let mut cargo = workspace.cargo();
-    cargo.args(["build", "--profile=test", CORE_FOR_TESTS, "--package=quorate-web", "--package=quorate-wasm"]);
+    let mut cargo = workspace.cargo_for_tests();
+    cargo.args(["build", "--profile=test", "--package=quorate-web", "--package=quorate-wasm"]);
     cargo.args(["--lib", "--bins", "--test=components", PLANTED]);
     Artifacts::of(cargo)
 }

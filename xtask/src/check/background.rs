@@ -1,4 +1,4 @@
-//! Runs some steps of `cargo xtask test --all` concurrently with the others, at the lowest priority. They use the CPU
+//! Runs some steps of `cargo xtask test` concurrently with the others, at the lowest priority. They use the CPU
 //! time that is idle while tests wait for nodes, or while a single crate compiles.
 //!
 //! The caller chooses the steps.

@@ -12,7 +12,7 @@ use clap::Args;
 use serde_json::Value;
 
 use crate::build::server;
-use crate::check::{sim, test};
+use crate::check::sim;
 use crate::support::progress::Progress;
 use crate::support::workspace::Workspace;
 use crate::support::{command, directory};
@@ -29,14 +29,10 @@ const QUICK_RUNS: u32 = 60;
 const MANY_ROWS_BUG: &str = "read_whole_slice";
 
 /// Bugs that the swarm does not find, each with the suite and the name of the test that does.
-const DIRECT_TESTS: [(&str, Suite, &str); 3] = [
-    ("drop_early", test::core_units, "shard::tests::transfer::a_former_owner_does_not_drop_early"),
-    ("distrust_own_store", test::protocol_tests, "layouts::a_joiner_that_distrusts_its_own_store_never_syncs"),
-    (
-        "remove_changed_row",
-        test::protocol_tests,
-        "regions::a_key_that_changes_while_it_is_confirmed_stays_in_the_outbox",
-    ),
+const DIRECT_TESTS: [(&str, &[&str], &str); 3] = [
+    ("drop_early", server::UNITS, "shard::tests::transfer::a_former_owner_does_not_drop_early"),
+    ("distrust_own_store", server::PROTOCOL, "layouts::a_joiner_that_distrusts_its_own_store_never_syncs"),
+    ("remove_changed_row", server::PROTOCOL, "regions::a_key_that_changes_while_it_is_confirmed_stays_in_the_outbox"),
 ];
 /// Bugs in the replication between regions, searched for in the seeds that have regions.
 const REGION_BUGS: [&str; 5] = [
@@ -118,8 +114,6 @@ const CRDT_BUGS: [&str; 12] = [
     "change_before_upgrade",
     "change_from_unsynced_store",
 ];
-
-type Suite = fn(&Workspace) -> Command;
 
 /// The result of one successful search.
 #[derive(Debug, PartialEq, Eq)]
@@ -243,7 +237,7 @@ impl BugSearch<'_> {
     fn row(&self, progress: &Progress, problems: &mut Vec<String>) -> Result<String> {
         let bug = &self.bug;
         if let Some((_, suite, name)) = DIRECT_TESTS.iter().find(|(tested, ..)| tested == bug) {
-            let report = command::output(suite(self.workspace).args(["--", "--exact", name]))?;
+            let report = command::output(server::tests(self.workspace, suite).args(["--", "--exact", name]))?;
             ensure!(report.contains(" 1 passed;"), "the core has no test {name}");
             return Ok(format!("| `{bug}` | none | the test `{name}` | | | |\n"));
         }

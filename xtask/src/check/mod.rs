@@ -1,4 +1,4 @@
-//! Tests and static checks. `test` runs those that CI needs.
+//! Tests and static checks. `test` runs them.
 
 pub(super) mod background;
 pub(super) mod browser;
@@ -14,6 +14,7 @@ pub(super) mod lint;
 pub(super) mod redis_failover;
 pub(super) mod redis_suite;
 pub(super) mod sim;
+pub(super) mod suites;
 pub(super) mod test;
 pub(super) mod torture;
 pub(super) mod trunk;

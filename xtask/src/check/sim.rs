@@ -13,17 +13,29 @@ use anyhow::{Context, Result, ensure};
 use clap::Args;
 
 use crate::build::{js_package, server};
+use crate::check::suites::Depth;
 use crate::support::progress::{Outcome, Progress};
 use crate::support::workspace::Workspace;
 use crate::support::{command, directory, tools};
 
-/// Each mode's flag, with its number of seeds in CI and in a sweep.
-const MODES: [(Option<&str>, u64, u64); 5] = [
-    (None, 60, 10_000),
-    (Some("--liveness"), 30, 1_000),
-    (Some("--reconfigure"), 12, 1_000),
-    (Some("--strong"), 60, 2_000),
-    (Some("--crdt"), 100, 5_000),
+/// A mode of `quorate sim`, with its numbers of seeds.
+struct Mode {
+    flag: Option<&'static str>,
+    /// Fixed seeds, in the tests.
+    usual: u64,
+    /// Fixed seeds, with `--all`.
+    exhaustive: u64,
+    /// Fresh seeds, in a sweep.
+    sweep: u64,
+}
+
+/// The protocol tests already run many seeds of the first two modes.
+const MODES: [Mode; 5] = [
+    Mode { flag: None, usual: 4, exhaustive: 60, sweep: 10_000 },
+    Mode { flag: Some("--liveness"), usual: 4, exhaustive: 30, sweep: 1_000 },
+    Mode { flag: Some("--reconfigure"), usual: 4, exhaustive: 12, sweep: 1_000 },
+    Mode { flag: Some("--strong"), usual: 30, exhaustive: 60, sweep: 2_000 },
+    Mode { flag: Some("--crdt"), usual: 50, exhaustive: 100, sweep: 5_000 },
 ];
 /// The number of `--slow-links` seeds in a sweep. The protocol tests run fixed ones.
 const SLOW_LINK_SEEDS: u64 = 1_000;
@@ -68,9 +80,13 @@ pub(crate) fn run(workspace: &Workspace, progress: &mut Progress, options: &Opti
 }
 
 /// Runs seeds of each mode, above those of the protocol tests. They are fixed, so that no unrelated edit hides a failure.
-pub(crate) fn slice(workspace: &Workspace, progress: &mut Progress) -> Result<Outcome> {
+pub(crate) fn slice(workspace: &Workspace, progress: &mut Progress, depth: Depth) -> Result<Outcome> {
     let binary = server::for_tests(workspace, progress)?;
-    run_modes(workspace, &binary, Some("--seed=101"), MODES.map(|(mode, seeds, _)| (mode, seeds)))
+    let modes = MODES.map(|mode| match depth {
+        Depth::Usual => (mode.flag, mode.usual),
+        Depth::Exhaustive => (mode.flag, mode.exhaustive),
+    });
+    run_modes(workspace, &binary, Some("--seed=101"), modes)
 }
 
 impl Sweep {
@@ -83,10 +99,10 @@ impl Sweep {
         let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
         for first in [RAFT_SETTINGS_SEEDS_FROM, SLOW_READ_SEEDS_FROM, REGION_SEEDS_FROM, FEED_SEEDS_FROM] {
             let first = format!("--seed={}", first + now.as_secs());
-            let modes = MODES.map(|(mode, _, seeds)| (mode, self.seeds.unwrap_or(seeds / 5)));
+            let modes = MODES.map(|mode| (mode.flag, self.seeds.unwrap_or(mode.sweep / 5)));
             run_modes(workspace, binary, Some(&first), modes)?;
         }
-        run_modes(workspace, binary, None, MODES.map(|(mode, _, seeds)| (mode, self.seeds.unwrap_or(seeds))))
+        run_modes(workspace, binary, None, MODES.map(|mode| (mode.flag, self.seeds.unwrap_or(mode.sweep))))
     }
 }
 

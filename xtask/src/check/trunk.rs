@@ -33,6 +33,7 @@ pub(crate) fn check_serve(workspace: &Workspace, progress: &mut Progress) -> Res
     tools::ensure_npm_packages(workspace, progress)?;
     load_from(workspace, progress, Command::new(this_binary()?).args(["serve", "--tested"]))?;
     let mut trunk = trunk(workspace, progress)?;
+    workspace.prepare_for_tests(&mut trunk);
     load_from(workspace, progress, trunk.args(["serve", "--cargo-profile=test"]))?;
     ensure!(workspace.root().join("target/trunk/manual/index.html").is_file(), "Trunk's hook did not add the manual");
     Ok(Outcome::Passed)

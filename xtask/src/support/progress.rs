@@ -20,8 +20,6 @@ struct Step {
     name: String,
     outcome: Outcome,
     took: Duration,
-    /// The typical duration, if known.
-    expected: Option<Duration>,
 }
 
 /// The steps so far, in the order in which they ran.
@@ -63,19 +61,12 @@ impl Progress {
 
     /// Records a step that was run elsewhere.
     pub(crate) fn note(&mut self, name: &str, outcome: Outcome, took: Duration) {
-        self.steps.push(Step { name: name.to_owned(), outcome, took, expected: None });
-    }
-
-    /// Sets the typical duration of the last step, which the summary shows next to the actual one.
-    pub(crate) fn expect(&mut self, usual: Duration) {
-        if let Some(last) = self.steps.last_mut() {
-            last.expected = Some(usual);
-        }
+        self.steps.push(Step { name: name.to_owned(), outcome, took });
     }
 
     /// Prints the summary and returns the exit code. `again` returns the command that reruns a single step.
     pub(crate) fn summary(&self, again: impl Fn(&str) -> String) -> ExitCode {
-        println!("\nSummary ({:.1} s):\n      TOOK   USUAL", self.started.elapsed().as_secs_f64());
+        println!("\nSummary ({:.1} s):", self.started.elapsed().as_secs_f64());
         self.steps.iter().for_each(|step| println!("{}", step.line()));
         let failed = self.steps.iter().find(|step| matches!(step.outcome, Outcome::Failed(_)));
         if let Some(first) = failed {
@@ -107,8 +98,7 @@ pub(crate) fn again(step: &str) -> String {
 
 impl Step {
     fn line(&self) -> String {
-        let usual = self.expected.map_or_else(String::new, |usual| format!("{} s", usual.as_secs()));
-        format!("  {:>6.0} s  {usual:>6}  {}: {}", self.took.as_secs_f64(), self.name, self.outcome.line())
+        format!("  {:>6.0} s  {}: {}", self.took.as_secs_f64(), self.name, self.outcome.line())
     }
 }
 
@@ -127,15 +117,6 @@ mod tests {
     use anyhow::bail;
 
     use super::*;
-
-    #[test]
-    fn the_summary_shows_actual_and_typical_durations() {
-        let mut progress = Progress::start();
-        progress.note("one", Outcome::Passed, Duration::from_millis(61_400));
-        assert_eq!(progress.steps[0].line(), "      61 s          one: ok");
-        progress.expect(Duration::from_secs(60));
-        assert_eq!(progress.steps[0].line(), "      61 s    60 s  one: ok");
-    }
 
     #[test]
     fn every_step_is_counted_and_one_failure_fails_the_task() {

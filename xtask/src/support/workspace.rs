@@ -63,6 +63,18 @@ impl Workspace {
         cargo.current_dir(&self.root);
         cargo
     }
+
+    /// Like [`Self::cargo`], for a build with the test profile.
+    pub(crate) fn cargo_for_tests(&self) -> Command {
+        let mut cargo = self.cargo();
+        self.prepare_for_tests(&mut cargo);
+        cargo
+    }
+
+    /// Makes a command, and any Cargo that it starts, share the build of the tests.
+    pub(crate) fn prepare_for_tests(&self, command: &mut Command) {
+        command.env("RUSTC_WORKSPACE_WRAPPER", self.root.join("xtask/rustc-for-tests"));
+    }
 }
 
 /// Returns a command for the Cargo that runs xtask.
