@@ -30,7 +30,7 @@ fn main() -> Result<(), Box<dyn Error>> {
             images.extend(frames.next().map(|number| (format!("frame{number}"), image(frame, SCREENS[0].1))));
         })?;
         images.extend(SCREENS.map(|(screen, size, _)| (screen.to_owned(), image(&rehearsal, size))));
-        let facts = rehearsal.presenter.facts(&rehearsal.model).0;
+        let facts = rehearsal.facts().0;
         let ms = rehearsal.model.playback.now.as_ms();
         println!("step {}, at {ms} ms: {}\n    {facts:?}", index + 1, rehearsal.sentence());
         if let Some(directory) = directory.as_deref().map(Path::new) {

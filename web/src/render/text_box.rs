@@ -51,6 +51,7 @@ pub(crate) fn text_areas(list: &DrawList) -> impl Iterator<Item = (&str, f64, Ar
 }
 
 /// Describes each label that is cut off, overlaps another one, or is smaller than `font_min`.
+#[cfg(not(target_arch = "wasm32"))]
 #[must_use]
 pub(crate) fn layout_problems(list: &DrawList, width: f64, height: f64, font_min: f64) -> Vec<String> {
     let boxes: Vec<_> = text_areas(list).collect();

@@ -45,7 +45,7 @@ pub(crate) struct Caption {
 }
 
 /// A demo that is being shown.
-pub struct Presenter {
+pub(crate) struct Presenter {
     demo: Rc<Demo>,
     scene: Option<Scene>,
     caption: Caption,
@@ -176,7 +176,7 @@ impl Presenter {
 
     /// Returns the facts of the current state, including the controls.
     #[must_use]
-    pub fn facts(&self, model: &Model) -> Facts {
+    pub(crate) fn facts(&self, model: &Model) -> Facts {
         let mut facts = catalog::drawing(model.stage).map(|drawing| (drawing.facts)(model)).unwrap_or_default();
         for (name, position) in self.scene.iter().flat_map(|scene| &scene.positions) {
             facts.set(format!("${name}"), self.demo.controls[name].options[*position].label());

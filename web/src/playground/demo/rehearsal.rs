@@ -15,7 +15,7 @@ use crate::model::Model;
 use crate::model::regions::RegionState;
 use crate::render::text_box::layout_problems;
 use crate::views::catalog;
-use crate::views::common::drawing::Size;
+use crate::views::common::drawing::{Facts, Size};
 use crate::views::common::sheet::Sheet;
 use crate::views::stage::scale::{NARROW_MIN, WIDE_MIN};
 
@@ -31,10 +31,9 @@ const FRAMES: u32 = 4;
 
 /// A demo on a simulator.
 pub struct Rehearsal {
-    /// The presenter.
-    pub presenter: Presenter,
     /// The model of the page.
     pub model: Model,
+    presenter: Presenter,
     demo: Rc<Demo>,
     player: Player,
 }
@@ -77,6 +76,12 @@ impl Rehearsal {
     #[must_use]
     pub fn sentence(&self) -> String {
         self.presenter.caption().phrases.iter().map(|phrase| phrase.text.as_str()).collect()
+    }
+
+    /// Returns the facts that a sentence can name.
+    #[must_use]
+    pub fn facts(&self) -> Facts {
+        self.presenter.facts(&self.model)
     }
 
     /// Draws the current state.
