@@ -22,9 +22,9 @@ pub enum Popularity {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Workload {
-    /// Operations per simulated second, 1 to [`Self::PER_SECOND_MAX`].
+    /// Operations per simulated second, 1 to `PER_SECOND_MAX`.
     pub per_second: u16,
-    /// The number of distinct keys, 1 to [`Self::KEYS_MAX`].
+    /// The number of distinct keys, 1 to `KEYS_MAX`.
     pub keys: u16,
     /// The distribution of requests over the keys.
     pub popularity: Popularity,

@@ -48,7 +48,7 @@ pub struct Minimized {
     pub runs: u32,
 }
 
-/// Like [`minimize`], for any kind of failure. `check` returns the time of the failure, or `None` if there is none.
+/// Shortens a schedule as far as it still fails. `check` returns the time of the failure, or `None` if there is none.
 pub fn minimize_by(
     schedule: &Schedule,
     budget_runs: u32,

@@ -28,7 +28,7 @@ pub(super) fn without_line_end(value: &str) -> &str {
     if trimmed.len() < value.len() && Path::new(value).exists() { value } else { trimmed }
 }
 
-/// Applies [`without_line_end`] to a path.
+/// Applies `without_line_end` to a path.
 pub fn path_without_line_end(path: PathBuf) -> PathBuf {
     path.to_str().map(|text| without_line_end(text).into()).unwrap_or(path)
 }
