@@ -4,11 +4,15 @@ use std::{env, thread};
 
 use quorate_core::config::Config;
 use quorate_core::planted::PlantedBug;
+use quorate_protocol::repetitions;
 use quorate_sim::model;
 
 #[test]
 fn every_short_history_reads_as_in_the_model() {
-    let depth = env::var("QUORATE_MODEL_DEPTH").map_or(3, |depth| depth.parse().expect("a number of operations"));
+    let depth = match env::var("QUORATE_MODEL_DEPTH") {
+        Ok(depth) => depth.parse().expect("a number of operations"),
+        Err(_) => repetitions(2, 3),
+    };
     thread::scope(|scope| {
         for part in 0..model::PARTS {
             scope.spawn(move || {

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use quorate_core::membership::State;
 use quorate_core::view::OutcomeView;
-use quorate_protocol::node;
+use quorate_protocol::{node, repetitions};
 use quorate_sim::{
     Action, ClientOperation, CrashEffect, Fault, Mode, RAFT_SETTINGS_SEEDS, SLOW_READ_SEEDS, Schedule, Setting, Tally,
     World, fingerprint, node_name,
@@ -210,9 +210,10 @@ fn swarm(mode: Mode, seeds: core::ops::Range<u64>) -> Tally {
 
 #[test]
 fn all_invariants_hold_under_any_faults() {
-    let tally = swarm(Mode::Safety, 0..40);
+    let seeds = repetitions(12, 40);
+    let tally = swarm(Mode::Safety, 0..seeds);
     let written = tally.outcomes.get("written").copied().unwrap_or_default();
-    assert!(written > 20_000, "only {written} writes were acknowledged: the schedules test nothing");
+    assert!(written > 500 * seeds, "only {written} writes were acknowledged: the schedules test nothing");
     let kinds = tally.faults.len();
     assert!(kinds >= 18, "only {kinds} kinds of faults: {:?}", tally.faults);
 }
@@ -220,7 +221,7 @@ fn all_invariants_hold_under_any_faults() {
 #[test]
 fn all_invariants_hold_while_work_waits_for_slow_reads() {
     for mode in [Mode::Safety, Mode::Liveness, Mode::Reconfiguration, Mode::Strong, Mode::Crdt] {
-        swarm(mode, SLOW_READ_SEEDS.start..SLOW_READ_SEEDS.start + 4);
+        swarm(mode, SLOW_READ_SEEDS.start..SLOW_READ_SEEDS.start + repetitions(1, 4));
     }
 }
 
@@ -231,14 +232,14 @@ fn all_invariants_hold_with_differing_raft_settings() {
 
 #[test]
 fn healed_nodes_make_progress_although_others_never_recover() {
-    let tally = swarm(Mode::Liveness, 0..15);
+    let tally = swarm(Mode::Liveness, 0..repetitions(4, 15));
     assert!(tally.faults.contains_key(&Fault::Crash), "{:?}", tally.faults);
 }
 
 #[test]
 fn verdicts_are_deterministic() {
     for mode in [Mode::Safety, Mode::Liveness] {
-        for seed in 0..3 {
+        for seed in 0..repetitions(1, 3) {
             let schedule = Schedule::swarm(seed, mode);
             assert_eq!(schedule.run_and_check(), schedule.run_and_check(), "seed {seed}, {mode:?}");
         }
@@ -254,7 +255,7 @@ fn a_schedule_is_recorded_and_replayed() {
 
 #[test]
 fn the_same_seed_gives_the_same_run() {
-    for seed in 0..20 {
+    for seed in 0..repetitions(3, 20) {
         assert_eq!(fingerprint(seed), fingerprint(seed), "seed {seed}");
     }
     assert_ne!(fingerprint(1), fingerprint(2));

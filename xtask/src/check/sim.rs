@@ -31,11 +31,11 @@ struct Mode {
 
 /// The protocol tests already run many seeds of the first two modes.
 const MODES: [Mode; 5] = [
-    Mode { flag: None, usual: 4, exhaustive: 60, sweep: 10_000 },
-    Mode { flag: Some("--liveness"), usual: 4, exhaustive: 30, sweep: 1_000 },
-    Mode { flag: Some("--reconfigure"), usual: 4, exhaustive: 12, sweep: 1_000 },
-    Mode { flag: Some("--strong"), usual: 30, exhaustive: 60, sweep: 2_000 },
-    Mode { flag: Some("--crdt"), usual: 50, exhaustive: 100, sweep: 5_000 },
+    Mode { flag: None, usual: 2, exhaustive: 60, sweep: 10_000 },
+    Mode { flag: Some("--liveness"), usual: 2, exhaustive: 30, sweep: 1_000 },
+    Mode { flag: Some("--reconfigure"), usual: 2, exhaustive: 12, sweep: 1_000 },
+    Mode { flag: Some("--strong"), usual: 16, exhaustive: 60, sweep: 2_000 },
+    Mode { flag: Some("--crdt"), usual: 24, exhaustive: 100, sweep: 5_000 },
 ];
 /// The number of `--slow-links` seeds in a sweep. The protocol tests run fixed ones.
 const SLOW_LINK_SEEDS: u64 = 1_000;

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use quorate_core::config::{Placement, Replication};
 use quorate_core::rng::Rng;
+use quorate_protocol::repetitions;
 use quorate_sim::Action;
 use quorate_sim::lesson::{Chosen, Lesson, forbidden};
 use quorate_sim::player::Command;
@@ -182,7 +183,7 @@ fn a_run_passes_exactly_when_it_meets_the_goal() {
     for (id, plan) in PLANS {
         let lesson = lesson(id);
         assert!(play(&lesson, plan), "{id}: {plan}");
-        for seed in 0..VARIATIONS {
+        for seed in 0..repetitions(VARIATIONS / 4, VARIATIONS) {
             play(&lesson, &vary(&lesson, plan, &mut Rng::labelled(seed, plan)));
         }
     }

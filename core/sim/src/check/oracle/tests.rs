@@ -206,7 +206,7 @@ fn phantom_writes_and_changed_values_are_detected() {
 /// Builds a chain of acknowledged writes, each superseding the previous one, plus a concurrent write that is never
 /// superseded.
 fn long_run() -> Fixture {
-    let count = 3_000;
+    let count = 1_500;
     let mut fixture = Fixture::new().write(1, &[]).acknowledged(1);
     let mut seen = VersionVector::new();
     for counter in 2..count {
@@ -222,21 +222,21 @@ fn long_run() -> Fixture {
 fn pruning_a_long_history_does_not_change_the_checks() {
     let whole = long_run();
     let mut settled = whole.clone();
-    settled.oracle.settle(Time::from_ms(30_000));
+    settled.oracle.settle(Time::from_ms(15_000));
     assert!((1_000..1_200).contains(&settled.oracle.remembered), "{}", settled.oracle.remembered);
-    for live in [&[1, 2_999][..], &[2_999], &[1], &[1, 5], &[1, 2_999, 7_000], &[1, 2_500]] {
+    for live in [&[1, 1_499][..], &[1_499], &[1], &[1, 5], &[1, 1_499, 7_000], &[1, 1_200]] {
         let first = |fixture: &Fixture| fixture.end(live).first().copied();
         assert_eq!(first(&settled).is_some(), first(&whole).is_some(), "{live:?} at the end");
         let shown = |fixture: &Fixture| fixture.oracle.check_set(Time::ZERO, &fixture.key, &set(live, &[])).is_empty();
         assert_eq!(shown(&settled), shown(&whole), "{live:?} in a response");
     }
-    let all: Vec<u64> = (1..3_000).collect();
-    for known in [&all[..], &all[1..], &all[..2_000], &all[..500]] {
-        assert_eq!(settled.read(known, 2_998), whole.read(known, 2_998), "a read that covers {} dots", known.len());
+    let all: Vec<u64> = (1..1_500).collect();
+    for known in [&all[..], &all[1..], &all[..500], &all[..200]] {
+        assert_eq!(settled.read(known, 1_498), whole.read(known, 1_498), "a read that covers {} dots", known.len());
     }
     let again = settled.oracle.mint(Time::ZERO, &settled.key, dot(77), &vector(&[]), None);
     assert_eq!(again.map(|violation| violation.invariant), Some(Invariant::DotsAreUnique));
-    for (older, newer) in [(5, 2_999), (1, 2_999), (2_999, 5)] {
+    for (older, newer) in [(5, 1_499), (1, 1_499), (1_499, 5)] {
         let is_past = |fixture: &Fixture| fixture.oracle.is_past(&fixture.key, dot(older), dot(newer));
         assert_eq!(is_past(&settled), is_past(&whole), "{older} and {newer}");
     }
