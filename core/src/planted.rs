@@ -1,5 +1,5 @@
 //! Bugs that can be injected on purpose, to show that the simulator's checkers catch them. They need the `planted`
-//! feature, which a release has only in the WebAssembly module of the exercises.
+//! feature, which the web UI has for its exercises, and a released server never.
 //!
 //! The bugs are `planted!` statements rather than patches, each of which would need its own build of several minutes.
 //! This way one build has them all, and the compiler checks them.

@@ -107,7 +107,7 @@ describe("exercises", { concurrency: true }, () => {
       assert.equal(new URL(page.url()).hash, "#exercise=stale-leader");
     }));
 
-  test("only an exercise loads the planted bugs, and wiping all disks does not solve it", async (t) => {
+  test("only an exercise loads the exercises' Worker, and wiping all disks does not solve it", async (t) => {
     const files = await serveFiles();
     t.after(files.stop);
     await visit(LAPTOP, `${files.address}#exercise=no-such`, async (page) => {

@@ -1,4 +1,4 @@
-//! The Worker of the exercises, whose core has the planted bugs.
+//! The Worker of the exercises, the only one that enables planted bugs.
 
 mod simulator;
 

@@ -12,7 +12,7 @@ use web_sys::{MessageEvent, Worker, WorkerOptions, WorkerType};
 
 /// The script of the simulator Worker, which the build puts beside the page.
 pub(crate) const CLUSTER: &str = "./worker_loader.js";
-/// The script of the exercises' Worker, whose core has the planted bugs.
+/// The script of the exercises' Worker.
 pub(crate) const HOMEWORK: &str = "./homework_loader.js";
 /// The script of the file Worker.
 pub(crate) const FILES: &str = "./files_loader.js";

@@ -13,7 +13,7 @@ use crate::build::small_std;
 use crate::support::command;
 use crate::support::workspace::Workspace;
 
-/// Outside a release, all binaries share the core with planted bugs, so that it is compiled once.
+/// All binaries share the core with planted bugs, so that it is compiled once.
 const PLANTED: &str = "--features=quorate-web/planted";
 
 /// Builds the web UI's binaries, unoptimised.
@@ -31,15 +31,11 @@ pub(crate) fn for_tests(workspace: &Workspace) -> Result<Artifacts> {
     Artifacts::of(cargo)
 }
 
-/// Builds the web UI's binaries for a release. Separate calls keep the planted bugs out of all but the exercises' Worker.
+/// Builds the web UI's binaries for a release.
 pub(crate) fn for_release(workspace: &Workspace) -> Result<Artifacts> {
-    let mut built = Vec::new();
-    for selection in [&["--bins"][..], &["--bin=homework", PLANTED]] {
-        let mut cargo = small_std::cargo(workspace)?;
-        cargo.args(["build", "--profile=web", "--package=quorate-web"]).args(selection);
-        built.extend(Artifacts::of(cargo)?.0);
-    }
-    Ok(Artifacts(built))
+    let mut cargo = small_std::cargo(workspace)?;
+    cargo.args(["build", "--profile=web", "--package=quorate-web", "--bins", PLANTED]);
+    Artifacts::of(cargo)
 }
 
 /// The artefacts that Cargo reported.
