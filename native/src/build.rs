@@ -22,8 +22,11 @@ pub(crate) const BUILD: Build = Build { commit: env!("BUILD_COMMIT"), page: PAGE
 const PAGE: Page = {
     use quorate_server::page::EmbeddedFile as File;
 
+    // The data of a constant would be copied into every codegen unit that uses it.
+    static FILES: &[File] = include!(concat!(env!("OUT_DIR"), "/page_files.rs"));
+
     assert!(!quorate_core::planted::ENABLED, "a release has no planted bugs: add --no-default-features");
-    Page::Embedded(include!(concat!(env!("OUT_DIR"), "/page_files.rs")))
+    Page::Embedded(FILES)
 };
 
 #[cfg(not(embedded_page))]
