@@ -120,7 +120,7 @@ pub(crate) fn browser(workspace: &Workspace, progress: &mut Progress, depth: Dep
 
     let mut tests = Command::new(node);
     // By default Node leaves one core free, but a browser is idle half of the time.
-    tests.arg("--test").arg(format!("--test-concurrency={}", 2 * thread::available_parallelism()?.get()));
+    tests.arg("--test").arg(format!("--test-concurrency={}", thread::available_parallelism()?));
     tests.args(test_files(&workspace.browser_tests())?).current_dir(workspace.root());
     tests.env("CHROMIUM", chromium);
     tests.env("QUORATE_BINARY", server).env("QUORATE_PAGE", page);
