@@ -132,7 +132,7 @@ impl Default for Replication {
 pub enum Placement {
     /// Virtual nodes: each node has this many tokens per unit of weight.
     Tokens(NonZeroU16),
-    /// This many equal partitions, a power of two up to [`limits::PARTITIONS_MAX`]. They are assigned evenly, each
+    /// This many equal partitions, a power of two up to `limits::PARTITIONS_MAX`. They are assigned evenly, each
     /// across as many zones as possible, and with little movement when the nodes change.
     Partitions(NonZeroU16),
 }
@@ -193,7 +193,7 @@ pub enum Strategy {
     ///
     /// **Lossy.** Of two concurrent writes, one is acknowledged but never read. The coordinators' clocks decide which:
     /// a clock that is a second fast wins over concurrent writes up to a second later. A coordinator adopts timestamps
-    /// that are at most [`limits::CLOCK_DRIFT_MAX`] ahead of its own clock. A timestamp further ahead comes from a
+    /// that are at most `limits::CLOCK_DRIFT_MAX` ahead of its own clock. A timestamp further ahead comes from a
     /// faulty clock, and no node adopts it. It still wins over concurrent writes, but not over later ones, because
     /// every write first reads the key and replaces what it finds regardless of timestamps.
     Lww,

@@ -29,7 +29,7 @@ pub enum Notification {
         /// partition.
         is_late: bool,
     },
-    /// An incoming query, possibly from this node. Reply with [`super::Broadcast::respond`]; replying is optional.
+    /// An incoming query, possibly from this node. Reply with `Broadcast::respond`; replying is optional.
     Question {
         /// The sender.
         from: NodeId,

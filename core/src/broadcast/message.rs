@@ -32,7 +32,7 @@ pub struct Query {
 pub struct Health {
     /// Set if the member serves requests.
     pub is_ready: bool,
-    /// Its Lifeguard local health score: 0 (healthy) to [`crate::membership::LOCAL_HEALTH_WORST`].
+    /// Its Lifeguard local health score: 0 (healthy) to `LOCAL_HEALTH_WORST`.
     pub local_health: u8,
     /// The number of members that it considers alive, including itself.
     pub alive: u32,
@@ -56,7 +56,7 @@ pub enum Reply {
 /// A broadcast message between two members.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum BroadcastMessage {
-    /// A batch of at most [`limits::EVENTS_PER_MESSAGE_MAX`] events, in ascending timestamp order.
+    /// A batch of at most `limits::EVENTS_PER_MESSAGE_MAX` events, in ascending timestamp order.
     Events {
         /// The events.
         events: Vec<UserEvent>,

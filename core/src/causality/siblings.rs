@@ -366,7 +366,7 @@ impl SiblingSet {
     }
 
     /// Returns the live versions that have a value, newest first. Equal values appear once, as the version that expires
-    /// last, or else the newest. Call [`Self::expire`] first to hide expired values from a reader.
+    /// last, or else the newest. Call `expire` first to hide expired values from a reader.
     #[must_use]
     pub fn values(&self) -> Vec<(Dot, &Version)> {
         let mut values: Vec<_> = self.live().filter(|(_, version)| version.value.value().is_some()).collect();

@@ -76,7 +76,7 @@ pub enum Change {
     Group(Group),
 }
 
-/// One change to the regions of a layout. Needs [`ClusterVersion::REGIONS`].
+/// One change to the regions of a layout. Needs `ClusterVersion::REGIONS`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum RegionChange {
@@ -100,11 +100,11 @@ pub enum RegionChange {
 pub struct ChangeSet {
     /// The changes, applied in order.
     pub changes: Vec<Change>,
-    /// The new N, R and W; `None` keeps them. Needs [`ClusterVersion::REPLICATION`].
+    /// The new N, R and W; `None` keeps them. Needs `ClusterVersion::REPLICATION`.
     pub replication: Option<Replication>,
     /// The changes to the regions, applied in order before the others.
     pub regions: Vec<RegionChange>,
-    /// The new retention of the change feed, in whole seconds; zero disables it. Needs [`ClusterVersion::FEED`].
+    /// The new retention of the change feed, in whole seconds; zero disables it. Needs `ClusterVersion::FEED`.
     pub feed_retention: Option<Duration>,
     /// The regions of the nodes that `changes` admits. A node that is not listed returns to its former region, or else
     /// joins the home region.

@@ -101,9 +101,9 @@ pub enum MembershipMessage {
     Digest(Digest),
     /// Steps 3 and 4 of a push/pull sync: the records that the receiver lacks, and those that the sender requests.
     Records {
-        /// At most [`SYNC_MEMBERS_MAX`].
+        /// At most `SYNC_MEMBERS_MAX`.
         claims: Vec<MemberUpdate>,
-        /// At most [`SYNC_MEMBERS_MAX`].
+        /// At most `SYNC_MEMBERS_MAX`.
         wanted: Vec<NodeId>,
     },
     /// Step 1 of a push/pull sync: the checksum of the sender's list.

@@ -408,7 +408,7 @@ impl Membership {
         self.members.counts()
     }
 
-    /// Returns the local health score, from 0 (healthy) to [`LOCAL_HEALTH_WORST`].
+    /// Returns the local health score, from 0 (healthy) to `LOCAL_HEALTH_WORST`.
     #[must_use]
     pub fn local_health(&self) -> u8 {
         self.health.score()

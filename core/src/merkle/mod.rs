@@ -11,7 +11,7 @@
 //! collision-resistant if an attacker chooses the entries (Wagner 2002, the generalized birthday problem). An attacker
 //! cannot, because a dot contains the random id of the store that issued it.
 //!
-//! **Shape.** The tree has three levels with a fan-out of 16, which gives [`LEAVES`] leaves per slice and 2^18 on the
+//! **Shape.** The tree has three levels with a fan-out of 16, which gives `LEAVES` leaves per slice and 2^18 on the
 //! ring. Only non-empty nodes are stored. With 10^6 keys, a leaf has four, and a difference is located with 16 digests
 //! on each level. With 10^8 keys, a leaf has about 400: each differing key then costs a leaf listing of about 6 kB, and
 //! a leaf split by an arc is summed from 400 rows. The tree takes at most 15 MB of memory.

@@ -125,7 +125,7 @@ impl<S: Storage> Node<S> {
         self.departure.slices_handed_off()
     }
 
-    /// Like [`Self::plan`], for changes that may include the replication and the regions.
+    /// Returns the layout that these changes would lead to, and the data that would move.
     pub fn plan_all(&self, changes: &ChangeSet) -> Result<(Layout, Plan), PlanError> {
         let (history, cluster) = (self.layouts.history(), &self.context.start.config.cluster);
         let next =

@@ -200,7 +200,7 @@ impl Raft {
         }
     }
 
-    /// Returns when to call [`Self::on_time`] next.
+    /// Returns when to call `on_time` next.
     #[must_use]
     pub const fn next_wake(&self) -> Time {
         self.due

@@ -71,7 +71,7 @@ impl Ring {
     ///
     /// # Panics
     /// If two owners share a place, or there are more than 65,535 owners. A cluster has at most
-    /// [`crate::limits::MEMBERS_MAX`].
+    /// `limits::MEMBERS_MAX`.
     #[must_use]
     pub fn new(placement: Placement, n: NonZeroU8, owners: Vec<Owner>) -> Self {
         let owners = distinct(owners);

@@ -109,7 +109,7 @@ impl<S: Storage> Strong<S> {
         Some((raft.log().configuration_index(), raft.log().configuration()))
     }
 
-    /// Makes a leader assume that it has a quorum. See [`raft::Raft::forge_quorum`].
+    /// Makes a leader assume that it has a quorum. See `Raft::forge_quorum`.
     pub fn forge_quorum(&mut self) {
         if let Some(replica) = self.membership.replica_mut() {
             replica.raft.forge_quorum();

@@ -44,7 +44,9 @@ pub(crate) fn clippy(workspace: &Workspace) -> Result<Outcome> {
 /// Checks that the documentation builds and has no broken links.
 pub(crate) fn doc(workspace: &Workspace) -> Result<Outcome> {
     let mut cargo = workspace.cargo();
-    cargo.args(["doc", "--quiet", "--workspace", "--all-features", "--no-deps"]).env("RUSTDOCFLAGS", "--deny=warnings");
+    cargo
+        .args(["doc", "--quiet", "--keep-going", "--workspace", "--all-features", "--no-deps"])
+        .env("RUSTDOCFLAGS", "--deny=warnings");
     command::run(&mut cargo).map(|()| Outcome::Passed)
 }
 

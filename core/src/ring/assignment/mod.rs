@@ -96,7 +96,7 @@ impl Assignment {
     ///   weights.
     ///
     /// # Panics
-    /// If the number of partitions is not a power of two up to [`limits::PARTITIONS_MAX`], or two owners share a place.
+    /// If the number of partitions is not a power of two up to `limits::PARTITIONS_MAX`, or two owners share a place.
     #[must_use]
     pub fn new(partitions: NonZeroU16, n: NonZeroU8, owners: &[Owner], before: Option<&Self>) -> Self {
         assert!(is_valid_count(partitions), "{partitions} partitions");

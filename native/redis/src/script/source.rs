@@ -36,7 +36,7 @@ pub fn check(source: &[u8]) -> Result<(), Error> {
 /// Checks the size of code, before it is compiled or cached.
 ///
 /// # Errors
-/// If it exceeds [`SCRIPT_BYTES_MAX`].
+/// If it exceeds `SCRIPT_BYTES_MAX`.
 pub fn check_size(source: &[u8]) -> Result<(), Error> {
     if source.len() > SCRIPT_BYTES_MAX {
         return Err(Error::new(format_args!("the script is too large: it may have {SCRIPT_BYTES_MAX} bytes")));
