@@ -3,7 +3,7 @@
 
 use std::fs;
 use std::net::{Ipv4Addr, SocketAddr};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::Duration;
 
@@ -19,10 +19,16 @@ const TIMEOUT: Duration = Duration::from_secs(60);
 /// The programs, relative to the workspace.
 const PROGRAMS: &str = "native/tests/generated";
 
+/// Finds Node and Java, and checks that pip is there.
+fn programs(progress: &mut Progress) -> Result<(PathBuf, PathBuf)> {
+    let node = tools::node()?;
+    let java = tools::from_debian(progress, "java", "default-jre-headless")?;
+    tools::pip(progress)?;
+    Ok((node, java))
+}
+
 pub(crate) fn check(workspace: &Workspace, progress: &mut Progress) -> Result<Outcome> {
-    let (node, java) = match tools::node()
-        .and_then(|node| Ok((node, tools::from_debian(progress, "java", "default-jre-headless")?)))
-    {
+    let (node, java) = match programs(progress) {
         Ok(found) => found,
         Err(missing) => return tools::skip_or_fail(progress, &missing),
     };

@@ -16,7 +16,7 @@ const PROGRAM: &str = "native/tests/failover/failover.py";
 const PORTS: u16 = 9;
 
 pub(crate) fn check(workspace: &Workspace, progress: &mut Progress) -> Result<Outcome> {
-    if let Err(missing) = tools::node() {
+    if let Err(missing) = tools::node().and_then(|_| tools::pip(progress)) {
         return tools::skip_or_fail(progress, &missing);
     }
     tools::ensure_npm_packages(workspace, progress)?;

@@ -20,6 +20,7 @@ const BINARYEN_VERSION_MIN: u32 = 123;
 
 /// The oldest Node version that can run the tests.
 const NODE_VERSION_MIN: u32 = 20;
+const NPM: &str = if cfg!(windows) { "npm.cmd" } else { "npm" };
 
 /// The compiler target of the web UI.
 const WASM_TARGET: &str = "wasm32-unknown-unknown";
@@ -229,6 +230,7 @@ pub(crate) fn skip_or_fail(progress: &Progress, missing: &anyhow::Error) -> Resu
 /// Finds Node, and checks that it is recent enough for the tests.
 pub(crate) fn node() -> Result<PathBuf> {
     let node = on_path("node").context("Node is not installed; the tests need version 20 or newer, with npm")?;
+    command::output(Command::new(NPM).arg("--version")).context("npm is not installed (on Debian: the package npm)")?;
     let version = command::output(Command::new(&node).arg("--version"))?;
     let major = first_number(&version).unwrap_or(0);
     ensure!(major >= NODE_VERSION_MIN, "Node {} is too old; the tests need 20 or newer", version.trim());
@@ -242,8 +244,7 @@ pub(crate) fn ensure_npm_packages(workspace: &Workspace, progress: &mut Progress
     if installed.is_some() && installed >= modified(&directory.join("package-lock.json")) {
         return Ok(());
     }
-    let npm = if cfg!(windows) { "npm.cmd" } else { "npm" };
-    progress.part("npm ci", |_| command::run(Command::new(npm).arg("ci").current_dir(&directory)))
+    progress.part("npm ci", |_| command::run(Command::new(NPM).arg("ci").current_dir(&directory)))
 }
 
 /// Returns the modification time of a file, if it exists.
@@ -272,6 +273,11 @@ pub(crate) fn from_debian(progress: &mut Progress, program: &str, package: &str)
     on_path(program).with_context(|| format!("{program} is not installed (on Debian: the package {package})"))
 }
 
+/// Finds pip, installing it if allowed.
+pub(crate) fn pip(progress: &mut Progress) -> Result<PathBuf> {
+    from_debian(progress, "pip3", "python3-pip")
+}
+
 /// Installs an exact version of a Python package into Cargo's target directory, and returns its directory for
 /// `PYTHONPATH`.
 ///
@@ -283,16 +289,18 @@ pub(crate) fn python_package(
     name: &str,
     version: &str,
 ) -> Result<PathBuf> {
-    let directory = workspace.target().join("tools").join(format!("{name}-{version}"));
+    let pip = pip(progress)?;
+    // A package's dependencies differ between versions of Python.
+    let python = command::output(Command::new("python3").arg("--version"))?.trim().replace(' ', "-");
+    let directory = workspace.target().join("tools").join(python).join(format!("{name}-{version}"));
     if directory.exists() {
         return Ok(directory);
     }
-    from_debian(progress, "pip3", "python3-pip")?;
     progress.part(&format!("pip3 install {name}=={version}"), |_| {
         // Install into a temporary directory and rename it, so that an interrupted installation starts over.
         let unfinished = directory.with_extension("unfinished");
         directory::remove(&unfinished)?;
-        let mut pip = Command::new("pip3");
+        let mut pip = Command::new(pip);
         pip.args(["install", "--quiet", "--disable-pip-version-check", "--root-user-action=ignore", "--target"]);
         command::run(pip.arg(&unfinished).arg(format!("{name}=={version}")))?;
         fs::rename(&unfinished, &directory)?;
