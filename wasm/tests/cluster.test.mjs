@@ -14,7 +14,7 @@ const [path, fingerprints] = ["QUORATE_PACKAGE", "QUORATE_FINGERPRINTS"].map((na
 const url = pathToFileURL(join(path, "node.js")).href;
 const { Cluster } = await import(url);
 
-const SEEDS = "QUORATE_EXHAUSTIVE" in process.env ? 100 : 20;
+const SEEDS = "EXHAUSTIVE_TESTS" in process.env ? 100 : 20;
 const READY_MS_MAX = 10_000;
 const ANSWER_MS_MAX = 10_000;
 

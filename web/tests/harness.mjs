@@ -13,7 +13,7 @@ import { chromium } from "playwright-core";
 /** The longest wait for what must come about, also on a machine that is busy with other things. */
 export const PATIENCE_MS = 120_000;
 /** True under `cargo xtask test --all`, where a test repeats its check with every variant. */
-export const IS_EXHAUSTIVE = "QUORATE_EXHAUSTIVE" in process.env;
+export const IS_EXHAUSTIVE = "EXHAUSTIVE_TESTS" in process.env;
 const STOP_TIMEOUT_MS = 12_000;
 const POLL_INTERVAL_MS = 50;
 const FRAME_INTERVAL_MS = 150;

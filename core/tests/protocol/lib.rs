@@ -14,7 +14,7 @@ pub fn schedules() -> PathBuf {
 
 /// Returns how often a test repeats its check: `exhaustive` times under `cargo xtask test --all`, otherwise `usual`.
 pub fn repetitions<T>(usual: T, exhaustive: T) -> T {
-    if std::env::var_os("QUORATE_EXHAUSTIVE").is_some() { exhaustive } else { usual }
+    if std::env::var_os("EXHAUSTIVE_TESTS").is_some() { exhaustive } else { usual }
 }
 
 /// Returns the node id with this name.

@@ -29,8 +29,8 @@ impl Depth {
     /// Tells a suite the depth.
     fn pass(self, tests: &mut Command) -> &mut Command {
         match self {
-            Self::Usual => tests.env_remove("QUORATE_EXHAUSTIVE"),
-            Self::Exhaustive => tests.env("QUORATE_EXHAUSTIVE", "1"),
+            Self::Usual => tests.env_remove("EXHAUSTIVE_TESTS"),
+            Self::Exhaustive => tests.env("EXHAUSTIVE_TESTS", "1"),
         }
     }
 }

@@ -145,7 +145,8 @@ fn ctrl_c_stops_the_workers_of_a_command_that_handles_it() {
     let line = format!("exec {} lock job -- sh -c \"$WORK\"", env!("CARGO_BIN_EXE_quorate"));
     // `script` provides the terminal.
     let mut terminal = Command::new("script");
-    terminal.args(["-qec", &line, "/dev/null"]).env("SHELL", "/bin/sh");
+    terminal.args(["-qec", &line, "/dev/null"]);
+    terminal.env_clear().env("PATH", "/usr/bin:/bin").env("SHELL", "/bin/sh");
     terminal.env("WORK", "trap 'exit 9' INT; trap '' HUP; (trap '' INT; exec sleep 120) & echo $!; wait");
     let mut holder = Holder::of(terminal.env("QUORATE_ENDPOINT", cluster.nodes[0].address()));
     holder.0.stdin.as_mut().expect("piped").write_all(b"\x03").expect("written");
