@@ -2,7 +2,7 @@
 // It never waits by sleeping: each wait is for a condition, with a bound.
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { mkdtemp, readFile, rm } from "node:fs/promises";
+import { appendFile, mkdtemp, readFile, rm } from "node:fs/promises";
 import { createServer as createHttpServer } from "node:http";
 import { connect } from "node:net";
 import { tmpdir } from "node:os";
@@ -189,4 +189,14 @@ export async function serveFiles(prefix = "/somewhere/", root = required("QUORAT
     await once(server, "close");
   };
   return { address: `http://127.0.0.1:${server.address().port}${prefix}`, served, stop };
+}
+
+/**
+ * Skips a test, and has `cargo xtask test` list it.
+ * @param {import("node:test").TestContext} context
+ * @param {string} reason
+ */
+export async function skip(context, reason) {
+  if (process.env.SKIPPED_TESTS) await appendFile(process.env.SKIPPED_TESTS, `${context.name}\t${reason}\n`);
+  context.skip(reason);
 }

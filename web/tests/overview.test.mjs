@@ -7,7 +7,7 @@ import { dirname, join } from "node:path";
 import { after, before, test } from "node:test";
 import { audit } from "./axe.mjs";
 import { ask, put, quorate, serveCluster, until } from "./cluster.mjs";
-import { launch, open, required } from "./harness.mjs";
+import { launch, open, required, skip } from "./harness.mjs";
 import { network } from "./proxy.mjs";
 
 const HEALTH = "**/api/v1/cluster/health";
@@ -162,7 +162,7 @@ test("a key with siblings is named as text, with a command that reads it", async
 });
 
 test("a full disk is shown with its node", async (context) => {
-  if (!disk && !process.env.CI) return context.skip("this user may not mount a file system");
+  if (!disk && !process.env.CI) return skip(context, "this user may not mount a file system");
   assert.ok(mount("-o", "remount,size=150m"));
   await banner(/All keys are available/, /The disk of node-3 is full/);
   assert.equal(await text(cell("node-3", "State")), "disk full");

@@ -68,10 +68,15 @@ pub(crate) fn cluster(workspace: &Workspace, progress: &mut Progress, depth: Dep
     depth.pass(&mut tests).envs(counterparts(workspace, progress)?);
     // Nodes mostly wait for each other, so one test per core would leave the CPUs half idle.
     tests.arg("--").arg(format!("--test-threads={}", 2 * thread::available_parallelism()?.get()));
-    // The test harness hides the output of a test that passes, so one that cannot run reports itself in this file.
+    run_noting_skips(progress, &mut tests)
+}
+
+/// Runs tests, and adds those that could not run to the summary. Each writes its name, a tab and the reason to a file,
+/// because a test harness hides such output.
+fn run_noting_skips(progress: &mut Progress, tests: &mut Command) -> Result<Outcome> {
     let skipped = tempfile::NamedTempFile::new()?;
     command::run(tests.env("SKIPPED_TESTS", skipped.path()))?;
-    for (test, reason) in fs::read_to_string(&skipped)?.lines().filter_map(|line| line.split_once(' ')) {
+    for (test, reason) in fs::read_to_string(&skipped)?.lines().filter_map(|line| line.split_once('\t')) {
         progress.note(test, Outcome::Skipped(reason.to_owned()), Duration::ZERO);
     }
     Ok(Outcome::Passed)
@@ -126,7 +131,7 @@ pub(crate) fn browser(workspace: &Workspace, progress: &mut Progress, depth: Dep
     tests.env("QUORATE_BINARY", server).env("QUORATE_PAGE", page);
     tests.env("QUORATE_PACKAGE", js_package::for_tests(workspace)?);
     tests.env("QUORATE_COMPONENTS", components::for_tests(workspace)?);
-    command::run(depth.pass(&mut tests)).map(|()| Outcome::Passed)
+    run_noting_skips(progress, depth.pass(&mut tests))
 }
 
 /// Returns the sorted `*.test.mjs` files of a directory. Node's own test discovery differs between versions.

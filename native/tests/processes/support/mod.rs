@@ -361,7 +361,7 @@ pub(crate) fn skip(reason: &str) {
     assert!(!std::env::var("CI").is_ok_and(|value| value == "true"), "{reason}");
     eprintln!("skipped: {reason}");
     if let Some(path) = std::env::var_os("SKIPPED_TESTS") {
-        let line = format!("{} {reason}\n", thread::current().name().unwrap_or("unnamed"));
+        let line = format!("{}\t{reason}\n", thread::current().name().unwrap_or("unnamed"));
         File::options().append(true).open(path).and_then(|mut file| file.write_all(line.as_bytes())).expect("written");
     }
 }
