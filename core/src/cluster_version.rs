@@ -46,8 +46,10 @@ impl ClusterVersion {
     pub(crate) const FEED: Self = Self(17);
     /// On-disk stores can compress rows.
     pub const COMPRESSION: Self = Self(18);
+    /// Late writes are dropped, a context says whether it covers siblings, and a TTL acts like a timely delete.
+    pub const KEPT_WRITES: Self = Self(19);
     /// The highest version that this release supports.
-    pub const NEWEST: Self = Self::COMPRESSION;
+    pub const NEWEST: Self = Self::KEPT_WRITES;
 
     /// Creates a cluster version from its number.
     #[must_use]
