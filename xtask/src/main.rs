@@ -19,13 +19,13 @@ mod demo;
 #[cfg(unix)]
 mod image;
 #[cfg(unix)]
+mod judge;
+#[cfg(unix)]
 mod node_tasks;
 #[cfg(unix)]
 mod pgo;
 #[cfg(unix)]
 mod release;
-#[cfg(unix)]
-mod soak;
 
 use std::process::ExitCode;
 

@@ -5,10 +5,10 @@ use std::process::ExitCode;
 use anyhow::Result;
 use clap::Subcommand;
 
-use crate::check::{browser, bugs, fuzz, kubernetes, lint, redis_suite, sim, test, torture};
+use crate::check::{browser, bugs, fuzz, kubernetes, lint, redis_suite, sim, test};
 use crate::support::progress::Progress;
 use crate::support::workspace::Workspace;
-use crate::{bench, demo, image, pgo, release, soak};
+use crate::{bench, demo, image, judge, pgo, release};
 
 #[derive(Subcommand)]
 pub(crate) enum Task {
@@ -27,9 +27,9 @@ pub(crate) enum Task {
     /// Benchmark three local release nodes against a bare quorum in the same run
     Bench(bench::Options),
     /// Kill, pause, partition and wipe real nodes under load, and check that the guarantees hold
-    Torture(torture::Options),
+    Torture(judge::Options),
     /// Run mixed load on real nodes for hours, and check that nothing is lost and resource use stays flat
-    Soak(soak::Options),
+    Soak(judge::Options),
     /// Run the tests of a Redis source tree against the strong port, and count the results
     RedisSuite(redis_suite::Options),
     /// Fuzz all untrusted input
@@ -61,8 +61,8 @@ pub(crate) fn run(workspace: &Workspace, progress: &mut Progress, task: Task) ->
         Task::Bench(options) => bench::run(workspace, progress, &options, |progress| pgo::server(workspace, progress)),
         Task::Bugs(options) => bugs::run(workspace, progress, &options),
         Task::Fuzz(options) => return fuzz::run(workspace, progress, &options),
-        Task::Torture(options) => torture::run(workspace, progress, &options),
-        Task::Soak(options) => soak::run(workspace, progress, &options),
+        Task::Torture(options) => judge::run(workspace, progress, "torture", &options),
+        Task::Soak(options) => judge::run(workspace, progress, "soak", &options),
         Task::RedisSuite(options) => redis_suite::run(workspace, progress, &options),
         Task::Sweep(sweep) => sweep.run(workspace, &crate::build::server::fast(workspace, progress)?).map(drop),
         Task::Archive => return release::archives(workspace, progress),

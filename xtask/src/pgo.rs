@@ -14,7 +14,7 @@ use crate::build::page::{self, Quality};
 use crate::support::progress::Progress;
 use crate::support::workspace::Workspace;
 use crate::support::{command, directory, tools};
-use crate::{bench, soak};
+use crate::{bench, judge};
 
 /// Builds the release server, with the web UI embedded, and returns its path.
 pub(crate) fn server(workspace: &Workspace, progress: &mut Progress) -> Result<PathBuf> {
@@ -38,7 +38,7 @@ pub(crate) fn server_for(workspace: &Workspace, progress: &mut Progress, target:
         progress.part("PGO training run", |progress| {
             directory::remove(&counts)?;
             bench::train_pgo(workspace, progress, &instrumented)?;
-            soak::train_pgo(workspace, &instrumented)?;
+            judge::train_pgo(workspace, progress, &instrumented)?;
             simulate(&instrumented)?;
             let mut merge = Command::new(tools::profdata()?);
             command::run(merge.arg("merge").arg("--output").arg(&profile).arg(&counts))

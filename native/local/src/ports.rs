@@ -11,8 +11,8 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 pub struct Ports(Range<u16>);
 
 impl Ports {
-    /// For the torture test.
-    pub const TORTURE: Self = Self(12_000..19_000);
+    /// For the judge.
+    pub const JUDGE: Self = Self(12_000..19_000);
     /// For the process tests.
     pub const TESTS: Self = Self(20_000..30_000);
     /// For benchmarks and other tasks.

@@ -5,7 +5,7 @@ use std::fs::{self, File};
 use std::io;
 use std::ops::{Deref, DerefMut};
 use std::os::unix::process::CommandExt as _;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::{Child, Command, ExitStatus, Stdio};
 use std::time::{Duration, Instant};
 
@@ -32,6 +32,14 @@ pub fn serve(binary: impl AsRef<OsStr>, id: &str, port: u16, directory: &Path, s
 #[must_use]
 pub fn redis_flags([strong, eventual]: [u16; 2]) -> [String; 4] {
     ["--redis-port".into(), strong.to_string(), "--redis-eventual-port".into(), eventual.to_string()]
+}
+
+/// Returns the path of libfaketime, if it is installed. In `LD_PRELOAD`, it gives a process a wrong clock.
+pub fn libfaketime() -> Option<PathBuf> {
+    let multiarch = format!("/usr/lib/{}-linux-gnu", std::env::consts::ARCH);
+    let directories = [multiarch.as_str(), "/usr/lib64", "/usr/lib", "/usr/local/lib"];
+    let paths = directories.map(|directory| Path::new(directory).join("faketime/libfaketimeMT.so.1"));
+    paths.into_iter().find(|path| path.exists())
 }
 
 /// A child process that is killed on drop.

@@ -7,10 +7,11 @@ use std::process::{Command, Stdio};
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
+use quorate_local::usage;
 use serde_json::Value;
 
 use super::table::Statistics;
-use crate::support::{command, usage};
+use crate::support::command;
 
 /// Text that the load generators print once the keys are preloaded.
 const READY_MARKER: &str = "measuring";

@@ -17,13 +17,14 @@ use std::sync::mpsc;
 
 use anyhow::Result;
 use clap::{Args, ValueEnum};
+use quorate_local::usage;
 
 use self::parts::Run;
 use crate::build::server;
 use crate::demo::interruption;
 use crate::support::progress::Progress;
 use crate::support::workspace::Workspace;
-use crate::support::{command, directory, usage};
+use crate::support::{command, directory};
 
 /// Duration of each workload in [`train_pgo`].
 const TRAINING_LENGTH: &str = "3s";

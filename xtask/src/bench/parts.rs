@@ -26,6 +26,7 @@ use std::sync::mpsc::Receiver;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
+use quorate_local::usage;
 use quorate_local::{Ports, http, poll};
 
 use super::Options;
@@ -33,7 +34,6 @@ use super::load::{Client, Load, Outcome, rate_in};
 use super::table::Row;
 use crate::support::cluster::{Cluster, Plan, SIZE};
 use crate::support::progress::Progress;
-use crate::support::usage;
 
 /// Timeout for all nodes to become ready and own their part of the ring.
 const SETTLE_TIMEOUT: Duration = Duration::from_secs(30);

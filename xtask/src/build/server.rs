@@ -30,8 +30,8 @@ const PROPERTY_SEED: &str = "PROPTEST_RNG_SEED";
 pub(crate) const UNITS: &[&str] = &["--lib"];
 /// The core's integration tests.
 pub(crate) const PROTOCOL: &[&str] = &["--test=protocol"];
-/// The process tests, along with which the server is built, and the tests of the torture test.
-pub(crate) const PROCESSES: &[&str] = &["--test=processes", "--example=torture"];
+/// The process tests, along with which the server is built.
+pub(crate) const PROCESSES: &[&str] = &["--test=processes"];
 
 /// Returns the `cargo test` command for some of these targets. All share one build.
 pub(crate) fn tests(workspace: &Workspace, targets: &[&str]) -> Command {

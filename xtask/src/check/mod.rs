@@ -16,5 +16,4 @@ pub(super) mod redis_suite;
 pub(super) mod sim;
 pub(super) mod suites;
 pub(super) mod test;
-pub(super) mod torture;
 pub(super) mod trunk;

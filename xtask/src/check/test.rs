@@ -13,14 +13,15 @@ use crate::build::page::{self, Quality};
 use crate::build::server;
 use crate::check::background::{self, Background};
 use crate::check::suites::{self, Depth};
-use crate::check::{cross, demo_test, deploy, generated_clients, lint, redis_failover, sim, torture, trunk};
+use crate::check::{cross, demo_test, deploy, generated_clients, lint, redis_failover, sim, trunk};
+use crate::judge;
 use crate::support::progress::{Outcome, Progress, again};
 use crate::support::tools;
 use crate::support::workspace::{Workspace, this_binary};
 
 #[derive(Args)]
 pub(crate) struct Options {
-    /// Add the exhaustive repetitions: more seeds, every variant in the browser, other systems, the torture test
+    /// Add the exhaustive repetitions: more seeds, every variant in the browser, other systems
     #[arg(long)]
     all: bool,
 
@@ -63,7 +64,7 @@ enum Step {
     Serve,
     /// Validation of the Kubernetes, Prometheus and load balancer files in `deploy/`
     Deploy,
-    /// Real nodes killed, paused, partitioned and wiped under load, for a minute
+    /// The judge's rules, and real nodes killed, paused, partitioned and wiped under load for a minute
     Torture,
     /// Compiler and clippy lints
     Clippy,
@@ -168,8 +169,8 @@ impl Step {
     /// Returns the least depth that includes the step.
     const fn depth(self) -> Depth {
         match self {
-            // They repeat the faults of the process tests at random, and the type check for other systems.
-            Self::Torture | Self::Cross => Depth::Exhaustive,
+            // It repeats the type check for other systems.
+            Self::Cross => Depth::Exhaustive,
             _ => Depth::Usual,
         }
     }
@@ -192,7 +193,7 @@ impl Step {
             Self::Demo => demo_test::run(workspace, progress).map(|()| Outcome::Passed),
             Self::Serve => trunk::check_serve(workspace, progress),
             Self::Deploy => deploy::check(workspace, progress),
-            Self::Torture => torture::slice(workspace, progress),
+            Self::Torture => judge::check(workspace, progress),
             Self::Clippy => lint::clippy(workspace),
             Self::Doc => lint::doc(workspace),
             Self::Cross => cross::check(workspace, progress),

@@ -198,12 +198,6 @@ impl Cluster {
         self.nodes.iter().map(|node| node.process.id()).collect()
     }
 
-    /// Returns the process ID of a running node.
-    pub(crate) fn process_id(&self, name: &str) -> Result<u32> {
-        let node = self.nodes.iter().find(|node| node.name == name);
-        node.map(|node| node.process.id()).with_context(|| format!("{name} is not running"))
-    }
-
     /// Returns the number of running nodes.
     pub(crate) fn running(&self) -> usize {
         self.nodes.len()

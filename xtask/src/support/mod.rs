@@ -9,5 +9,4 @@ pub(super) mod process_group;
 pub(super) mod progress;
 pub(super) mod tools;
 #[cfg(unix)]
-pub(super) mod usage;
 pub(super) mod workspace;

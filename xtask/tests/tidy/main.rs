@@ -167,6 +167,8 @@ fn workspace_crates_have_only_the_allowed_dependencies() {
             "quorate-sim" => &["quorate-core"],
             "quorate-protocol" | "quorate-wasm" => &["quorate-core", "quorate-sim"],
             "quorate-web" => &["quorate-api", "quorate-collection", "quorate-core", "quorate-sim"],
+            // It must not share a mistake with what it judges.
+            "quorate-judge" => &["quorate-local"],
             "xtask" => &["quorate-local"],
             "quorate-api" | "quorate-collection" | "quorate-core" | "quorate-local" | "xtask-bindgen"
             | "xtask-others" => &[],
@@ -177,6 +179,14 @@ fn workspace_crates_have_only_the_allowed_dependencies() {
         }
     }
     none(&problems);
+}
+
+#[test]
+fn the_judge_includes_no_source_of_another_crate() {
+    let includes = |(name, text): &(String, String)| {
+        name.starts_with("native/judge/") && ["#[path", "include!"].iter().any(|way| text.contains(way))
+    };
+    none(&files("rs").into_iter().filter(includes).map(|(name, _)| name).collect::<Vec<_>>());
 }
 
 #[test]

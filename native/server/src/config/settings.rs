@@ -377,6 +377,10 @@ fn core_config(options: Options) -> Result<Config, SettingsError> {
         optimistic_writes: true,
         trace: Trace::Followed,
         evict_after: options.evict_after.map_or(default.evict_after, |Timeout(duration)| duration),
+        #[cfg(feature = "planted")]
+        planted: std::env::var("PLANTED_BUG")
+            .ok()
+            .map(|name| serde_json::from_value(name.into()).expect("PLANTED_BUG names a bug")),
         ..default
     })
 }

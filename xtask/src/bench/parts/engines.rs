@@ -7,13 +7,13 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use anyhow::Result;
+use quorate_local::usage;
 
 use super::scale::{LOADS, fill, raw_bytes};
 use super::speed::Line;
 use super::{Nodes, Run, SIZE, mebibytes};
 use crate::bench::table::grouped;
 use crate::support::progress::Progress;
-use crate::support::{directory, usage};
 
 const KEYS: u32 = 500_000;
 const SMALL_CACHE: &str = "--cache-size=16MiB";
@@ -35,7 +35,7 @@ impl Run<'_> {
         let rate = grouped(f64::from(KEYS) / began.elapsed().as_secs_f64());
         // The shutdown flushes all rows to the engine.
         nodes.cluster.stop()?;
-        let disk = directory::bytes(&plan.data)? / u64::from(SIZE);
+        let disk = usage::disk_bytes(&plan.data)? / u64::from(SIZE);
         plan.flags.push(SMALL_CACHE.into());
         let nodes = self.start_plan(&plan)?;
         self.run_rounds(progress, |run| run.on_all_keys(&nodes, engine))?;

@@ -4,11 +4,11 @@ use std::thread::sleep;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
+use quorate_local::usage;
 use quorate_local::{http, poll};
 
 use super::{CONNECTIONS, HALF_WRITES, MANY_KEYS, Nodes, REQUEST_TIMEOUT, Run, SIZE, mebibytes};
 use crate::bench::load::Load;
-use crate::support::directory;
 use crate::support::progress::Progress;
 
 /// The TTL of the keys, as passed to `quorate bench`. It is longer than it takes to write them all.
@@ -29,7 +29,7 @@ impl Run<'_> {
         })?;
         let writing = began.elapsed();
         ensure!(writing < TTL, "the first keys expire before the last are written: {} s", writing.as_secs());
-        let full = directory::bytes(&self.data)?;
+        let full = usage::disk_bytes(&self.data)?;
         let (first_expiry, middle) = (began + TTL, writing / 2);
         for (what, begins) in [
             ("before expiry", Instant::now()),
@@ -49,7 +49,7 @@ impl Run<'_> {
             "{MANY_KEYS} keys expire within {} s; the three data directories hold {} before expiry and {} after GC",
             writing.as_secs(),
             mebibytes(full),
-            mebibytes(directory::bytes(&self.data)?)
+            mebibytes(usage::disk_bytes(&self.data)?)
         ));
         nodes.cluster.stop()
     }

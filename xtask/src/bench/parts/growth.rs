@@ -6,12 +6,13 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Result, ensure};
 use quorate_local::http;
+use quorate_local::usage;
 use serde_json::{Value, json};
 
 use super::{Nodes, Run, SIZE, is_ready, mebibytes};
 use crate::support::cluster::Plan;
+use crate::support::directory;
 use crate::support::progress::Progress;
-use crate::support::{directory, usage};
 
 const KEYS: usize = 1_000;
 /// The timeout of the growth, and of the detection of a crash.

@@ -4,12 +4,12 @@ use std::time::Duration;
 
 use anyhow::{Result, ensure};
 use quorate_local::http;
+use quorate_local::usage;
 use serde_json::Value;
 
 use super::scale::fill;
 use super::{MANY_KEYS, Nodes, REQUEST_TIMEOUT, Run, SIZE};
 use crate::support::progress::Progress;
-use crate::support::usage;
 
 const FEW_KEYS: u32 = 1_000;
 const WANTED: usize = 10;

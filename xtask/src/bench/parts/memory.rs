@@ -1,11 +1,11 @@
 //! Memory and disk usage of three nodes while the same keys are overwritten throughout the measurement.
 
 use anyhow::Result;
+use quorate_local::usage;
 
 use super::{CONNECTIONS, KEYS, Run, SIZE, STRONG_WRITES, WRITES, mebibytes};
 use crate::bench::load::Load;
 use crate::support::progress::Progress;
-use crate::support::{directory, usage};
 
 /// Number of samples to print.
 const SHOWN: usize = 10;
@@ -32,7 +32,7 @@ impl Run<'_> {
                 &ids,
                 || Ok(()),
                 |_| {
-                    sizes.push((usage::resident_bytes(&ids)?, directory::bytes(&self.data)?));
+                    sizes.push((usage::resident_bytes(&ids)?, usage::disk_bytes(&self.data)?));
                     Ok(())
                 },
             )?;

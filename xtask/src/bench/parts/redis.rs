@@ -10,6 +10,7 @@ use std::process::Command;
 
 use anyhow::{Context, Result};
 use quorate_local::Ports;
+use quorate_local::usage;
 use serde_json::{Value, json};
 
 use super::leaders::leader;
@@ -19,8 +20,8 @@ use super::{CONNECTIONS, KEYS, Run, SIZE, STRONG_READS, STRONG_WRITES, VALUE_BYT
 use crate::bench::load::Client;
 use crate::bench::table::Statistics;
 use crate::support::cluster::Plan;
+use crate::support::command;
 use crate::support::progress::Progress;
-use crate::support::{command, usage};
 
 /// The requests of one run of `valkey-benchmark`, which has no option for a duration.
 const REQUESTS: u32 = 50_000;

@@ -9,6 +9,7 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
+use quorate_local::usage;
 use quorate_local::{Signal, http};
 
 use super::{
@@ -19,7 +20,6 @@ use crate::bench::load::Load;
 use crate::bench::table::{Row, Statistics};
 use crate::support::cluster::Plan;
 use crate::support::progress::Progress;
-use crate::support::{directory, usage};
 
 const MOST_KEYS: u32 = 10 * MANY_KEYS;
 const BATCH_KEYS: u32 = 500;
@@ -87,7 +87,7 @@ impl Run<'_> {
         fill(&small.addresses, 0..KEYS)?;
         for keys in [0..MANY_KEYS, MANY_KEYS..MOST_KEYS] {
             progress.part(&format!("{} keys", keys.end), |_| fill(&nodes.addresses, keys.clone()))?;
-            let (files, count) = (directory::bytes(&plan.data.join(REPLACED))?, keys.end);
+            let (files, count) = (usage::disk_bytes(&plan.data.join(REPLACED))?, keys.end);
             self.run_rounds(progress, |run| {
                 let compare = |(what, flags): (&str, &[&str])| {
                     let what = format!("{count} keys: {what}");

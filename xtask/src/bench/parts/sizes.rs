@@ -3,11 +3,11 @@
 use std::time::{Duration, Instant};
 
 use anyhow::Result;
+use quorate_local::usage;
 
 use super::{CONNECTIONS, OVERWRITES, REREADS, Run, SIZE, STEADY, WRITES, mebibytes};
 use crate::bench::bare_quorum::Bare;
 use crate::support::progress::Progress;
-use crate::support::usage;
 
 /// The cluster sizes to compare. The replication factor is always three.
 const SIZES: [u16; 3] = [SIZE, 5, 7];

@@ -3,6 +3,7 @@
 use std::net::SocketAddr;
 
 use anyhow::Result;
+use quorate_local::usage;
 
 use super::{
     CAUSAL_WRITES, CONNECTIONS, FEW_CONNECTIONS, Nodes, OPEN, READS, Run, SIZE, STRONG_READS, STRONG_WRITES, WRITES,
@@ -13,7 +14,6 @@ use crate::bench::load::{Client, Load};
 use crate::bench::profile::Profile;
 use crate::bench::table::{Row, Statistics};
 use crate::support::progress::Progress;
-use crate::support::usage;
 
 /// A workload, with the row names for the nodes and for the bare quorum.
 struct Comparison {

@@ -1,7 +1,7 @@
 //! Five nodes, with clients that count and add on both sides of a partition while nodes are killed.
 
-#[expect(dead_code, reason = "only the torture test delays links")]
-#[path = "../../../../examples/torture/network.rs"]
+#[expect(dead_code, reason = "only the judge delays links")]
+#[path = "../../../../judge/src/cluster/network.rs"]
 pub(crate) mod network;
 
 use std::collections::BTreeSet;

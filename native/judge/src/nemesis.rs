@@ -1,0 +1,268 @@
+//! Injects faults. A round has every kind, in an order that the seed decides. One fault at a time hits processes, disks,
+//! clocks or the layout, and a fault of the network accompanies half of them.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use anyhow::{Context, Result};
+use quorate_local::{Signal, http};
+use rand::rngs::StdRng;
+use rand::seq::SliceRandom as _;
+use rand::{RngExt as _, SeedableRng as _};
+use tokio::runtime::{Builder, Runtime};
+
+use crate::cluster::Cluster;
+use crate::cluster::network::{LinkFault, Network};
+use crate::history::{Faults, HEALTHY_FOR, WrongClock, now};
+
+/// The node whose clock can be wrong. Only it pays for libfaketime.
+const FAKED_NODE: usize = 1;
+/// libfaketime reads its file once a second, and counts whole seconds.
+const CLOCK_LAG: Duration = Duration::from_secs(2);
+/// Errors that a node tolerates, and errors that it must notice.
+const CLOCK_OFFSETS_S: [i64; 5] = [-7_200, -5, 5, 7_200, 7_200];
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Fault {
+    /// SIGSTOP of a minority.
+    Pause,
+    /// SIGKILL of a minority.
+    Kill,
+    KillAll,
+    /// A graceful shutdown.
+    Restart,
+    /// A restart with an empty disk.
+    Wipe,
+    WrongClock,
+    /// A node gets another weight. The rebalancing continues during the next faults.
+    Reweight,
+}
+
+const FAULTS: [Fault; 8] = [
+    Fault::Pause,
+    Fault::Pause,
+    Fault::Kill,
+    Fault::KillAll,
+    Fault::Restart,
+    Fault::Wipe,
+    Fault::WrongClock,
+    Fault::Reweight,
+];
+
+#[derive(Clone, Copy, Debug)]
+enum NetworkFault {
+    Partition,
+    OneWayPartition,
+    Isolation,
+    /// One direction of a link delivers nothing until it heals, without any error.
+    Stall,
+    Delay,
+}
+
+const NETWORK_FAULTS: [NetworkFault; 5] = [
+    NetworkFault::Partition,
+    NetworkFault::OneWayPartition,
+    NetworkFault::Isolation,
+    NetworkFault::Stall,
+    NetworkFault::Delay,
+];
+
+pub(crate) struct Nemesis {
+    rng: StdRng,
+    network: Network,
+    /// Runs the proxies of the network.
+    _runtime: Runtime,
+    clock_file: PathBuf,
+    weights: Vec<u8>,
+    pub(crate) faults: Faults,
+    /// The names of the faults so far.
+    pub(crate) injected: Vec<String>,
+}
+
+impl Nemesis {
+    /// Puts the nodes, which must not have started, behind proxies, and one of them under libfaketime.
+    pub(crate) fn new(cluster: &mut Cluster, seed: u64, data: &Path) -> Result<Self> {
+        let runtime = Builder::new_multi_thread().worker_threads(1).enable_all().build()?;
+        let addresses: Vec<_> = cluster.nodes.iter().map(|node| node.endpoint.http).collect();
+        let network = runtime.block_on(Network::start(&addresses))?;
+        for node in &mut cluster.nodes {
+            node.advertised = network.address(node.endpoint.node);
+        }
+        let clock_file = data.join("clock");
+        cluster.nodes[FAKED_NODE].environment = vec![
+            ("LD_PRELOAD", quorate_local::libfaketime().context("libfaketime is missing: install `faketime`")?),
+            ("FAKETIME_TIMESTAMP_FILE", clock_file.clone()),
+            ("FAKETIME_CACHE_DURATION", "1".into()),
+            ("FAKETIME_DONT_FAKE_MONOTONIC", "1".into()),
+        ];
+        let nemesis = Self {
+            rng: StdRng::seed_from_u64(seed),
+            network,
+            _runtime: runtime,
+            clock_file,
+            weights: vec![1; addresses.len()],
+            faults: Faults::default(),
+            injected: Vec::new(),
+        };
+        nemesis.set_clock(0)?;
+        Ok(nemesis)
+    }
+
+    /// Injects the faults of a round, and leaves all nodes running.
+    pub(crate) fn round(&mut self, cluster: &mut Cluster) -> Result<()> {
+        let start = now();
+        cluster.wait(HEALTHY_FOR)?;
+        self.faults.healthy = start..now();
+        self.faults.wipes.clear();
+        let mut network_faults = NETWORK_FAULTS.map(Some).to_vec();
+        // A wipe has none, so that it alone decides what is lost.
+        network_faults.resize(FAULTS.len() - 1, None);
+        network_faults.shuffle(&mut self.rng);
+        let mut faults = FAULTS;
+        faults.shuffle(&mut self.rng);
+        for fault in faults {
+            if fault != Fault::Wipe
+                && let Some(network_fault) = network_faults.pop().flatten()
+            {
+                self.disturb(network_fault);
+            }
+            self.inject(fault, cluster).with_context(|| format!("during the fault {fault:?}"))?;
+            self.network.heal();
+            cluster.wait_until_ready().with_context(|| format!("after the fault {fault:?}"))?;
+            cluster.wait(self.millis(500, 1_500))?;
+        }
+        Ok(())
+    }
+
+    fn disturb(&mut self, fault: NetworkFault) {
+        let nodes = self.shuffled_nodes();
+        let (from, to) = (nodes[0], nodes[1]);
+        self.note(&format!("{fault:?}"), &[from, to]);
+        let delay = self.millis(20, 600);
+        let cut = |other: usize| {
+            self.network.link_fault(from, other, LinkFault::Cut);
+            self.network.link_fault(other, from, LinkFault::Cut);
+        };
+        match fault {
+            NetworkFault::Partition => cut(to),
+            NetworkFault::Isolation => nodes[1..].iter().copied().for_each(cut),
+            NetworkFault::OneWayPartition => self.network.link_fault(from, to, LinkFault::Cut),
+            NetworkFault::Stall => self.network.link_fault(from, to, LinkFault::Silent),
+            NetworkFault::Delay => self.network.link_fault(from, to, LinkFault::Slow(delay)),
+        }
+    }
+
+    fn inject(&mut self, fault: Fault, cluster: &mut Cluster) -> Result<()> {
+        let mut victims = self.shuffled_nodes();
+        let minority = (victims.len() - 1) / 2;
+        match fault {
+            Fault::KillAll => {}
+            Fault::Pause | Fault::Kill => victims.truncate(self.rng.random_range(1..=minority)),
+            Fault::WrongClock => victims = vec![FAKED_NODE],
+            Fault::Restart | Fault::Wipe | Fault::Reweight => victims.truncate(1),
+        }
+        if fault == Fault::Wipe {
+            cluster.wait_until_synced()?;
+        }
+        self.note(&format!("{fault:?}"), &victims);
+        match fault {
+            Fault::Pause => self.pause(cluster, &victims),
+            Fault::WrongClock => self.skew_clock(cluster),
+            Fault::Reweight => self.reweight(cluster, victims[0]),
+            Fault::Kill | Fault::KillAll | Fault::Restart | Fault::Wipe => self.restart(fault, cluster, &victims),
+        }
+    }
+
+    fn pause(&mut self, cluster: &mut Cluster, victims: &[usize]) -> Result<()> {
+        for victim in victims {
+            cluster.nodes[*victim].process()?.signal(Signal::STOP)?;
+        }
+        cluster.wait(self.millis(2_000, 7_000))?;
+        for victim in victims {
+            cluster.nodes[*victim].process()?.signal(Signal::CONT)?;
+        }
+        Ok(())
+    }
+
+    fn restart(&mut self, fault: Fault, cluster: &mut Cluster, victims: &[usize]) -> Result<()> {
+        for victim in victims {
+            let node = &mut cluster.nodes[*victim];
+            if fault == Fault::Restart {
+                node.stop()?;
+            }
+            node.kill();
+            if fault == Fault::Wipe {
+                fs::remove_dir_all(&node.directory)?;
+            }
+        }
+        cluster.wait(self.millis(100, if fault == Fault::KillAll { 1_000 } else { 3_000 }))?;
+        for victim in victims {
+            cluster.start(*victim)?;
+        }
+        if fault == Fault::Wipe {
+            cluster.wait_until_synced()?;
+            self.faults.wipes.push(now());
+        }
+        Ok(())
+    }
+
+    fn reweight(&mut self, cluster: &mut Cluster, node: usize) -> Result<()> {
+        // The change needs a majority, which the fault of the network may deny it.
+        cluster.wait(self.millis(1_500, 3_500))?;
+        self.network.heal();
+        self.weights[node] = self.weights[node] % 3 + 1;
+        let weight = format!("--weight={}={}", cluster.nodes[node].name, self.weights[node]);
+        cluster.administer(&["layout", "apply", "--yes", &weight])
+    }
+
+    fn skew_clock(&mut self, cluster: &mut Cluster) -> Result<()> {
+        let offset = CLOCK_OFFSETS_S[self.rng.random_range(0..CLOCK_OFFSETS_S.len())];
+        println!("{:>8.3}  by {offset} s", now().as_secs_f64());
+        let start = now();
+        let end = start + CLOCK_LAG + self.millis(1_500, 3_000);
+        self.set_clock(offset)?;
+        let mut admitted = None;
+        while now() < end {
+            if admitted.is_none() && admits_wrong_clock(cluster) {
+                admitted = Some(now());
+            }
+            cluster.wait(Duration::from_millis(200))?;
+        }
+        let admitted = admitted.unwrap_or(Duration::MAX)..now();
+        self.set_clock(0)?;
+        let error = Duration::from_secs(offset.unsigned_abs());
+        self.faults.clocks.push(WrongClock { span: start..now() + CLOCK_LAG, error, admitted });
+        Ok(())
+    }
+
+    fn set_clock(&self, offset_s: i64) -> Result<()> {
+        // The node must never read a partial file.
+        let next = self.clock_file.with_extension("next");
+        fs::write(&next, format!("{offset_s:+}\n"))?;
+        Ok(fs::rename(next, &self.clock_file)?)
+    }
+
+    fn note(&mut self, fault: &str, nodes: &[usize]) {
+        let names: Vec<String> = nodes.iter().map(|node| format!("node-{}", node + 1)).collect();
+        println!("{:>8.3}  {fault} {}", now().as_secs_f64(), names.join(" "));
+        self.injected.push(fault.to_owned());
+    }
+
+    fn shuffled_nodes(&mut self) -> Vec<usize> {
+        let mut nodes: Vec<usize> = (0..self.weights.len()).collect();
+        nodes.shuffle(&mut self.rng);
+        nodes
+    }
+
+    fn millis(&mut self, least: u64, most: u64) -> Duration {
+        Duration::from_millis(self.rng.random_range(least..=most))
+    }
+}
+
+/// Returns true if the node rejects a write with a TTL because its clock is off.
+fn admits_wrong_clock(cluster: &Cluster) -> bool {
+    let address = cluster.nodes[FAKED_NODE].endpoint.http;
+    let response = http::send(address, "PUT /api/v1/data/clock?ttl_s=1 HTTP/1.0", &[], b"1", Duration::from_secs(1));
+    response.is_ok_and(|response| response.code() == "clock_off")
+}

@@ -1,0 +1,94 @@
+//! CPU time, memory, disk use and file descriptors of local processes, and the load average. Linux only, because it reads /proc.
+
+use std::fs;
+use std::io::{self, ErrorKind};
+use std::path::Path;
+use std::time::Duration;
+
+/// The unit of CPU times in /proc, `USER_HZ`.
+const TICK: Duration = Duration::from_millis(10);
+
+/// Reads and parses a file of a process. Errors name the path.
+fn parse(id: u32, file: &str, parser: fn(&str) -> Option<u64>) -> io::Result<u64> {
+    let path = format!("/proc/{id}/{file}");
+    let text = fs::read_to_string(&path).map_err(|error| io::Error::other(format!("cannot read {path}: {error}")))?;
+    parser(&text).ok_or_else(|| io::Error::other(format!("cannot parse {path}: {text}")))
+}
+
+/// Returns the total user and system CPU time of these processes since they started.
+pub fn cpu_time(ids: &[u32]) -> io::Result<Duration> {
+    let ticks: u64 = ids.iter().map(|id| parse(*id, "stat", ticks_of)).sum::<io::Result<_>>()?;
+    Ok(TICK.mul_f64(ticks as f64))
+}
+
+/// Sums fields 14 and 15 of the stat line; see proc(5). Field 2, the program's name, may contain spaces and
+/// parentheses.
+fn ticks_of(stat: &str) -> Option<u64> {
+    let (_, behind_name) = stat.rsplit_once(") ")?;
+    let mut fields = behind_name.split(' ').skip(11);
+    let mut next = || fields.next()?.parse::<u64>().ok();
+    Some(next()? + next()?)
+}
+
+/// Returns the total resident memory of these processes, in bytes. Shared pages, such as the binary's, count once.
+pub fn resident_bytes(ids: &[u32]) -> io::Result<u64> {
+    ids.iter().map(|id| parse(*id, "smaps_rollup", proportional_in)).sum()
+}
+
+/// Parses `Pss`, the proportional set size, which divides each shared page among its users. It is given in units of
+/// 1,024 bytes; see proc_pid_smaps(5).
+fn proportional_in(sums: &str) -> Option<u64> {
+    let line = sums.lines().find_map(|line| line.strip_prefix("Pss:"))?;
+    Some(line.trim().strip_suffix(" kB")?.parse::<u64>().ok()? << 10)
+}
+
+/// Returns the number of file descriptors that a process has open.
+pub fn descriptors(id: u32) -> io::Result<usize> {
+    Ok(fs::read_dir(format!("/proc/{id}/fd"))?.count())
+}
+
+/// Returns the total size of the files below a directory. Files that are removed meanwhile are skipped.
+pub fn disk_bytes(directory: &Path) -> io::Result<u64> {
+    let size = |entry: fs::DirEntry| match entry.metadata() {
+        Ok(metadata) if metadata.is_dir() => disk_bytes(&entry.path()),
+        Err(error) if error.kind() == ErrorKind::NotFound => Ok(0),
+        metadata => Ok(metadata?.len()),
+    };
+    fs::read_dir(directory)?.map(|entry| size(entry?)).sum()
+}
+
+/// Returns the one-minute load average.
+pub fn load_average() -> io::Result<String> {
+    Ok(fs::read_to_string("/proc/loadavg")?.split(' ').next().unwrap_or_default().to_owned())
+}
+
+#[cfg(test)]
+mod tests {
+    use std::time::Instant;
+
+    use super::*;
+
+    #[test]
+    fn user_and_system_time_are_summed_for_any_program_name() {
+        let stat = "17 (a ) b) S 1 17 17 0 -1 4194304 90 91 92 93 250 31 94 95 20 0 1 0 100 1000 10\n";
+        assert_eq!(ticks_of(stat), Some(281));
+        assert_eq!(ticks_of("17 (a) S 1 2 3"), None);
+        assert_eq!(ticks_of(""), None);
+    }
+
+    #[test]
+    fn resident_memory_is_counted_in_bytes() {
+        assert_eq!(proportional_in("Rss:    4096 kB\nPss:    2048 kB\nPss_Dirty: 1 kB\n"), Some(2 << 20));
+        assert_eq!(proportional_in("Rss:    4096 kB\n"), None);
+        assert!(resident_bytes(&[std::process::id()]).expect("/proc is readable") > 1 << 20);
+    }
+
+    #[test]
+    fn cpu_time_grows_in_a_busy_loop() {
+        let own = [std::process::id()];
+        let (before, began) = (cpu_time(&own).expect("/proc is readable"), Instant::now());
+        while cpu_time(&own).expect("/proc is readable") == before {
+            assert!(began.elapsed() < Duration::from_secs(20), "the CPU time did not grow");
+        }
+    }
+}
