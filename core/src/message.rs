@@ -39,7 +39,7 @@ pub use lane::Lane;
 pub(crate) use listing::IndexRun;
 pub(crate) use listing::Listed;
 pub use listing::{ListFilter, ListMessage, ListPart, ListResponse};
-pub use strong::{SnapshotPage, StrongMessage, StrongReplicaState};
+pub use strong::{ClockReport, SnapshotPage, StrongMessage, StrongReplicaState};
 
 /// The layout of a flow control message. No cluster has its version, so releases without flow control respond with
 /// [`Rejection::Layout`] and change nothing.

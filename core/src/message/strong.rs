@@ -148,6 +148,37 @@ pub enum StrongMessage {
         /// A committed entry as of which the member is not in the group.
         committed: Index,
     },
+    /// A new leader's query for a voter's estimate of the group's clock.
+    WhichClock {
+        /// The group.
+        group: GroupId,
+        /// The voter.
+        seat: RaftMemberId,
+        /// The leader's term, echoed in the response.
+        term: Term,
+    },
+    /// The response to [`Self::WhichClock`].
+    ThisClock {
+        /// The group.
+        group: GroupId,
+        /// The voter.
+        seat: RaftMemberId,
+        /// The term of the query.
+        term: Term,
+        /// The estimate, if the voter has one.
+        report: Option<ClockReport>,
+    },
+}
+
+/// A voter's estimate of the group's clock.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ClockReport {
+    /// The term of the leader whose clock it continues.
+    pub(crate) term: Term,
+    /// The estimate, in milliseconds.
+    pub(crate) clock_ms: u64,
+    /// True if the voter was down since, so that the estimate depends on its wall clock.
+    pub(crate) has_restarted: bool,
 }
 
 /// The state of a node's replica of the strong keys.
@@ -198,6 +229,8 @@ impl StrongMessage {
             | Self::WhoLeads
             | Self::Leads { .. }
             | Self::LeadsNot { .. }
+            | Self::WhichClock { .. }
+            | Self::ThisClock { .. }
             | Self::WhichCopy { .. }
             | Self::ThisCopy { .. } => MessageKind::Seat,
             Self::Snapshot(_) | Self::SnapshotStored { .. } | Self::SnapshotLost { .. } => MessageKind::Snapshot,

@@ -6,7 +6,7 @@ use super::readiness::NO_MEMBER;
 use super::requests::Caller;
 use crate::event::EventKind;
 use crate::id::{GroupId, NodeId, RaftMemberId};
-use crate::message::{Envelope, Message, StrongMessage};
+use crate::message::{ClockReport, Envelope, Message, StrongMessage};
 use crate::raft::Term;
 use crate::storage::{Storage, StorageError};
 
@@ -89,8 +89,22 @@ impl<S: Storage> Strong<S> {
             StrongMessage::ThisCopy { request, copy } => {
                 recovery.on_replica_report(context, requests, from, request, copy);
             }
+            StrongMessage::WhichClock { group, seat, term } => self.on_clock_query(from, group, seat, term),
+            StrongMessage::ThisClock { group, seat, term, report } => self.on_clock_report(group, seat, term, report),
         }
         Ok(())
+    }
+
+    fn on_clock_query(&mut self, from: &NodeId, group: GroupId, to: RaftMemberId, term: Term) {
+        if let Some(replica) = self.membership.member(group, to) {
+            replica.report_clock(&mut self.context, from.clone(), term);
+        }
+    }
+
+    fn on_clock_report(&mut self, group: GroupId, from: RaftMemberId, term: Term, report: Option<ClockReport>) {
+        if let Some(replica) = self.membership.replica_of(group) {
+            replica.on_clock_report(self.context.now(), from, term, report);
+        }
     }
 
     fn on_readiness_query(&mut self, from: &NodeId, group: GroupId) {

@@ -150,8 +150,8 @@ impl<S: Storage> Strong<S> {
         self.context.effects.outputs()
     }
 
-    /// Sets the wall-clock time, which determines the revision's jump after a restore or a recovery. TTLs do not depend
-    /// on it.
+    /// Sets the wall-clock time, which determines the revision's jump after a restore or a recovery. TTLs depend on it
+    /// only while all voters are down.
     pub const fn set_wall_time(&mut self, wall: WallTime) {
         self.context.wall = wall;
     }
@@ -251,7 +251,8 @@ impl<S: Storage> Strong<S> {
         }
         self.apply()?;
         let Self { context, membership, requests, leadership, .. } = self;
-        if let Some(replica) = membership.replica() {
+        if let Some(replica) = membership.replica_mut() {
+            replica.follow_clock(context)?;
             requests.follow_replica(context, replica);
         }
         let was_open = membership.row().was_open;
@@ -281,7 +282,7 @@ impl<S: Storage> Strong<S> {
                 #[cfg(feature = "inspection")]
                 self.applied.extend_from_slice(&entries);
                 requests.on_applied(context, replica, &entries, results)?;
-                if is_removed && !replica.is_ready_leader() {
+                if is_removed && !replica.has_applied_as_leader() {
                     membership.drop_replica(context, requests)?;
                 }
             }

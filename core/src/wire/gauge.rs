@@ -11,7 +11,7 @@ use serde::ser::{
 use crate::cluster_version::ClusterVersion;
 
 /// The extended enums of messages and rows: the previous number of variants, and the cluster version that added more.
-pub(super) const GROWN: [(&str, u32, ClusterVersion); 29] = [
+pub(super) const GROWN: [(&str, u32, ClusterVersion); 30] = [
     ("Terms", 2, ClusterVersion::LAYOUT_TERMS),
     ("Terms", 3, ClusterVersion::STRONG_KEYS),
     ("Message", 2, ClusterVersion::STRONG_KEYS),
@@ -41,6 +41,7 @@ pub(super) const GROWN: [(&str, u32, ClusterVersion); 29] = [
     ("Terms", 4, ClusterVersion::REPLICATION),
     ("Terms", 5, ClusterVersion::REGIONS),
     ("Terms", 6, ClusterVersion::FEED),
+    ("StrongMessage", 18, ClusterVersion::KEPT_WRITES),
 ];
 
 /// Returns the lowest cluster version that can decode a value.

@@ -437,15 +437,15 @@ mod tests {
             (ClusterVersion::LAYOUT_TERMS, "format 5"),
             (ClusterVersion::DEADLINES, "format 6"),
             (ClusterVersion::STRONG_BOUNDS, "format 10"),
-            (ClusterVersion::NEWEST, "format 20"),
-            (ClusterVersion::FIRST, "format 20"),
+            (ClusterVersion::NEWEST, "format 21"),
+            (ClusterVersion::FIRST, "format 21"),
         ] {
             directory.need(cluster_version).expect("written");
             assert!(format().contains(part), "{}", format());
         }
         drop(directory);
         open(root.path()).expect("this binary reads it").need(ClusterVersion::FIRST).expect("nothing to do");
-        assert!(format().contains("format 20"));
+        assert!(format().contains("format 21"));
     }
 
     #[test]

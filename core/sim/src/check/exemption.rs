@@ -52,7 +52,9 @@ exemptions! {
     Overload, "overload", "limits.md": "Strong requests in flight";
     SlowPrograms, "slow_programs", "testing.md":
         "is checked only while a hop takes at most 50 ms and evaluators respond in time";
-    Leaderless, "leaderless", "strong-keys.md": "within 1 s of its expiry time, plus any time without a leader";
+    StalledClock, "stalled_clock", "testing.md": "The bound is extended by any time with slow links or disks";
+    MostClocksJump, "most_clocks_jump", "strong-keys.md":
+        "If most clocks jump while their nodes are down, TTLs are off by that jump.";
     ShortHistory, "short_history", "strong-keys.md": "5 s while disks are full";
     AbsentWatchedKey, "absent_watched_key", "redis.md": "It does abort if a watched key is absent";
     SuspectReplica, "suspect_replica", "testing.md":

@@ -73,8 +73,8 @@ pub(crate) struct Sent {
     pub(crate) first_at: Time,
     /// The time of this attempt.
     pub(crate) at: Time,
-    /// The total time without a leader at the first attempt.
-    pub(crate) leaderless: Duration,
+    /// The total time for which the group's clock may have stalled at the first attempt.
+    pub(crate) stalled: Duration,
     /// True if an earlier attempt may have been applied.
     pub(crate) is_in_doubt: bool,
     /// True if it reuses the idempotency key of another request.

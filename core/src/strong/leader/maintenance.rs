@@ -15,8 +15,8 @@ use crate::strong::requests::{BUMP_MIN, advance_beyond};
 use crate::strong::state_machine::{Action, ExpiryBatch, StateMachine, position_after};
 use crate::transaction::Revision;
 
-/// The interval at which the clock is recorded while any key has a TTL, in milliseconds. A restart of all voters loses
-/// the time since the last record. That is less than the following election takes, during which the clock runs.
+/// The interval at which the clock is recorded while any key has a TTL, in milliseconds. It keeps the replicas'
+/// estimates of the clock fresh.
 const TICK_MS: u64 = 400;
 /// The longest retention of the history while disks are full. Deleted values free their space only when they leave the history.
 const SHORT_HISTORY_MS: u64 = 5_000;

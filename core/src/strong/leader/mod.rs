@@ -60,7 +60,7 @@ impl Leadership {
             self.maintenance.forget_applied(Index(u64::MAX));
             return Ok(());
         };
-        if replica.update_role(context.now()) {
+        if replica.update_role() {
             self.reconfiguration.begin_term();
             (self.maintenance, self.announced_at) = (Maintenance::default(), None);
             self.homing_due = context.now() + HOMING_INTERVAL;

@@ -6,11 +6,23 @@ use crate::raft::{Log, LogId, Raft, Term};
 use crate::strong::state_machine::StateMachine;
 use crate::time::Time;
 
+/// A value of the group's clock, and the local time at which it had at least that value.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Reading {
+    pub(super) clock_ms: u64,
+    pub(super) at: Time,
+}
+
+impl Reading {
+    pub(super) fn read(self, now: Time) -> u64 {
+        self.clock_ms.saturating_add(u64::try_from(now.since(self.at).as_millis()).unwrap_or(u64::MAX))
+    }
+}
+
 /// One replica's estimate of the group's clock.
 #[derive(Clone, Debug)]
 pub(super) struct Clock {
-    /// A reading in milliseconds, and the local time at which it was taken.
-    base: (u64, Time),
+    base: Reading,
     /// The last applied command. Its reading would not identify it: a new leader may repeat that much later.
     applied: LogId,
     /// The last command in the log at startup, and the startup time. That command is applied only after an election.
@@ -21,12 +33,19 @@ pub(super) struct Clock {
 
 impl Clock {
     pub(super) const fn new(map: &StateMachine, now: Time) -> Self {
-        Self { base: (map.state.clock_ms, now), applied: map.last_command, logged: None, led: None }
+        let base = Reading { clock_ms: map.state.clock_ms, at: now };
+        Self { base, applied: map.last_command, logged: None, led: None }
     }
 
     pub(super) fn read(&self, now: Time) -> u64 {
-        let (base_ms, at) = self.base;
-        base_ms.saturating_add(u64::try_from(now.since(at).as_millis()).unwrap_or(u64::MAX))
+        self.base.read(now)
+    }
+
+    /// Sets the clock forward to a reading, unless it is past that.
+    pub(super) fn raise(&mut self, to: Reading) {
+        if to.clock_ms > self.read(to.at) {
+            self.base = to;
+        }
     }
 
     /// Updates the clock from the applied commands. Returns true if this member has just begun to lead.
@@ -37,18 +56,19 @@ impl Clock {
         let begins = leads && !has_led;
         // A leader that synced to its own commands would lose the time that each takes to commit.
         if map.last_command != self.applied && !has_led {
-            self.base = (applied_ms, if logged == Some(map.last_command) { started } else { now });
+            let at = if logged == Some(map.last_command) { started } else { now };
+            self.base = Reading { clock_ms: applied_ms, at };
         }
         self.applied = map.last_command;
         if begins {
             self.led = Some(term);
-            planted!(map.bugs, IdleClockStops, self.base = (applied_ms, now));
+            planted!(map.bugs, IdleClockStops, self.base = Reading { clock_ms: applied_ms, at: now });
         }
         begins
     }
 }
 
-fn last_command(log: &Log) -> Option<LogId> {
+pub(super) fn last_command(log: &Log) -> Option<LogId> {
     let (index, entry) = log.from(log.start().index.next()).filter(|(_, entry)| entry.command().is_some()).last()?;
     Some(LogId { term: entry.term, index })
 }

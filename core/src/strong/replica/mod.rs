@@ -4,7 +4,8 @@
 //! ```text
 //! metadata  log_rows    the stored membership, vote and log
 //! prefetch  apply       applies committed entries, and compacts the log
-//! clock                 the group's clock, for TTLs
+//! clock  downtime       the group's clock, for TTLs, and how it survives an outage
+//! takeover              a new leader updates that clock before it serves
 //! admission  quota      full disks and backpressure
 //! snapshot_transfer     sends and installs each `snapshot`
 //! repair                detects corrupt rows, and has them replaced from an intact replica
@@ -13,6 +14,7 @@
 mod admission;
 mod apply;
 mod clock;
+mod downtime;
 mod log_rows;
 mod metadata;
 mod prefetch;
@@ -20,11 +22,13 @@ mod quota;
 mod repair;
 mod snapshot;
 mod snapshot_transfer;
+mod takeover;
 
 use alloc::collections::VecDeque;
 
 pub(super) use self::apply::ApplyOutcome;
 use self::clock::Clock;
+use self::downtime::Witness;
 pub(super) use self::log_rows::{LOG, LOG_END, LogRows, log_key};
 #[cfg(feature = "inspection")]
 pub use self::metadata::member_id_of;
@@ -34,10 +38,12 @@ use self::prefetch::EntryRows;
 use self::quota::Quotas;
 use self::repair::Health;
 use self::snapshot::{Pause, Receiving, Sending};
+use self::takeover::Takeover;
+use crate::cluster_version::ClusterVersion;
 use crate::id::{GroupId, NodeId, RaftMemberId};
 use crate::message::StrongMessage;
 use crate::planted::planted;
-use crate::raft::{DurableVersion, Entry, Index, LogId, Outgoing, Payload, Raft, Start};
+use crate::raft::{DurableVersion, Entry, Index, LogId, Outgoing, Payload, Raft, Start, Term};
 use crate::sorted::SortedMap;
 use crate::storage::{Batch, Seq, Space, Storage, StorageError};
 use crate::strong::context::Context;
@@ -57,6 +63,11 @@ pub(super) struct Replica {
     /// True once an applied configuration has included this member.
     is_in_applied_config: bool,
     clock: Clock,
+    witness: Witness,
+    /// The last term in which this member has led, and how far it got with its takeover.
+    takeover: Option<(Term, Takeover)>,
+    /// The last term for which [`Self::update_role`] has returned true.
+    announced: Option<Term>,
     outgoing_snapshots: SortedMap<RaftMemberId, Sending>,
     snapshot_pauses: SortedMap<RaftMemberId, Pause>,
     quotas: Quotas,
@@ -90,6 +101,9 @@ impl Replica {
             group: row.group,
             raft: Raft::start(now, start, context.settings, rng, bugs),
             clock: Clock::new(&map, now),
+            witness: Witness::load(storage, row.group)?,
+            takeover: None,
+            announced: None,
             state_machine: map,
             log_rows,
             entry_rows: EntryRows::default(),
@@ -125,9 +139,15 @@ impl Replica {
 
     /// Returns whether this member is the leader and has applied an entry of its term, so that it knows what is
     /// committed.
-    pub(super) fn is_ready_leader(&self) -> bool {
+    pub(super) fn has_applied_as_leader(&self) -> bool {
         planted!(self.state_machine.bugs, ReadBeforeFirstEntry, return self.is_leader());
         self.is_leader() && self.state_machine.state.applied.term == self.raft.current_term()
+    }
+
+    /// Returns whether this member is the leader, knows what is committed, and has brought the clock up to date.
+    pub(super) fn is_ready_leader(&self) -> bool {
+        self.has_applied_as_leader()
+            && matches!(self.takeover, Some((term, Takeover::Done)) if term == self.raft.current_term())
     }
 
     /// Returns whether clients have written to this replica. After a crash, acknowledged writes may be in the log only.
@@ -169,13 +189,13 @@ impl Replica {
         self.clock.read(now).max(self.state_machine.state.clock_ms)
     }
 
-    /// Updates the clock and the snapshots for the current Raft role. Returns true if this member has just begun to
-    /// lead.
-    pub(super) fn update_role(&mut self, now: Time) -> bool {
+    /// Updates the snapshots for the current Raft role. Returns true if this member has just become a ready leader.
+    pub(super) fn update_role(&mut self) -> bool {
         if !self.is_leader() {
             self.outgoing_snapshots.clear();
         }
-        self.clock.follow(now, &self.raft, &self.state_machine, self.is_ready_leader())
+        let term = self.raft.current_term();
+        self.is_ready_leader() && self.announced.replace(term) != Some(term)
     }
 
     /// Appends a command to the log. Returns `None` if this member is not the leader, or is transferring leadership.
@@ -207,6 +227,11 @@ impl Replica {
         }
         if let Some(unsaved) = self.raft.take_unsaved_entries() {
             self.log_rows.save(&context.storage, &mut batch, self.raft.log(), unsaved)?;
+            self.observe_clock(context.now(), unsaved.from);
+        }
+        if context.cluster_version() >= ClusterVersion::KEPT_WRITES {
+            // In the batch of the entries, so that a majority has a reading from the leader that set a TTL.
+            self.witness.save(&mut batch, self.group, context.now(), context.wall);
         }
         if !batch.changes.is_empty() {
             let seq = context.storage.apply(batch)?;

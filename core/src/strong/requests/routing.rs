@@ -134,9 +134,9 @@ impl Requests {
     pub(in crate::strong) fn flush<S>(&mut self, context: &mut Context<S>, replica: &mut Replica) {
         let now = context.now();
         replica.raft.replicate(now);
-        self.reads.start_round(now, &mut replica.raft);
-        if !replica.is_ready_leader()
-            && let Some(leader) = self.leader.remote(context)
+        if replica.is_ready_leader() {
+            self.reads.start_round(now, &mut replica.raft);
+        } else if let Some(leader) = self.leader.remote(context)
             && let Some(request) = self.reads.next_leader_request(now)
         {
             context.send(leader, StrongMessage::ReadIndex { request });

@@ -22,6 +22,12 @@ pub(in crate::strong) struct Command {
     pub(in crate::strong) action: Action,
 }
 
+/// Returns the clock of an encoded [`Command`], without decoding its action.
+pub(in crate::strong) fn clock_of(command: &[u8]) -> Option<u64> {
+    let (_, clock_ms): (ClusterVersion, u64) = decode(command).ok()?;
+    Some(clock_ms)
+}
+
 /// The action of a command.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(in crate::strong) enum Action {

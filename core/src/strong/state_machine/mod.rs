@@ -39,7 +39,7 @@ mod write_buffer;
 pub(super) use self::changes::Events;
 pub(super) use self::codec::{corrupt_row, decode, encode, if_readable, is_corrupt_row};
 pub use self::command::key_of;
-pub(super) use self::command::{Action, Applied, Command, ProgramReply};
+pub(super) use self::command::{Action, Applied, Command, ProgramReply, clock_of};
 pub(super) use self::expiry::{ExpiryBatch, position_after};
 pub(super) use self::idempotency::fingerprint;
 pub(super) use self::rows::{Generation, key_of_now, successor};

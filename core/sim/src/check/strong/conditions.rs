@@ -1,10 +1,11 @@
 //! The conditions under which the manual guarantees progress: which nodes can reach each other, the time of the last
-//! fault, and the time spent without a leader.
+//! fault, and the time for which the group's clock may have stalled.
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
 use core::time::Duration;
 
+use quorate_core::cluster_version::ClusterVersion;
 use quorate_core::id::RaftMemberId;
 use quorate_core::raft::RaftConfiguration;
 use quorate_core::storage::SpaceClass;
@@ -23,8 +24,7 @@ const LINK_LATENCY_MAX: Duration = Duration::from_millis(150);
 const RECOVERS_WITHIN: Duration = Duration::from_secs(5);
 /// The extra hops allowed for recovery. Several elections fail before the election timeout has adapted to a slow disk.
 const RECOVERY_HOPS: u32 = 40;
-/// The interval at which the Raft group's clock is written. A restarted leader cannot know the time since the last
-/// write.
+/// The time that the Raft group's clock may lose in a restart.
 const CLOCK_INTERVAL: Duration = Duration::from_millis(500);
 /// The longest hop at which requests that wait for each other's keys must still succeed. Each may take a round trip.
 const QUEUED_HOP_MAX: Duration = Duration::from_millis(50);
@@ -41,9 +41,19 @@ pub(crate) struct Conditions {
     /// True if a majority is running, and no link, disk or running process is impaired.
     pub(super) is_smooth: bool,
     leader: Option<HostIndex>,
-    /// The total time without a leader, up to `counted_at`. Any time during which `is_smooth` is false counts too.
-    leaderless: Duration,
+    /// The total time for which the group's clock may have stalled, up to `counted_at`.
+    stalled: Duration,
     counted_at: Time,
+    /// True if the group's clock must keep up even without a leader.
+    counts_outages: bool,
+    /// True once all nodes have known that the cluster version lets TTLs run through an outage.
+    is_upgraded: bool,
+    /// The nodes whose wall clocks have been wrong.
+    wrong_clocks: BTreeSet<HostIndex>,
+    /// True from a start without a leader until the cluster has recovered.
+    has_restarted: bool,
+    /// The last time at which a leader may have trusted a majority of wrong clocks.
+    misled_at: Option<Time>,
     /// The nodes that have lost a disk. A member that learns of their stores in the wrong order mistakes the new one
     /// for an old backup, which must then drop its replica.
     lost_disks: BTreeSet<HostIndex>,
@@ -54,14 +64,19 @@ pub(crate) struct Conditions {
 }
 
 impl Conditions {
-    /// Returns the total time without a leader so far.
-    pub(super) fn leaderless(&self, now: Time) -> Duration {
+    /// Returns the total time for which the group's clock may have stalled so far.
+    pub(super) fn stalled(&self, now: Time) -> Duration {
         let is_led = self.is_smooth && self.leader.is_some();
-        self.leaderless + if is_led { Duration::ZERO } else { now.since(self.counted_at) }
+        self.stalled + if is_led || self.counts_outages { Duration::ZERO } else { now.since(self.counted_at) }
+    }
+
+    /// Returns true if the wall clocks of most voters may have set the group's clock forward since a time.
+    pub(super) fn may_have_jumped(&self, since: Time) -> bool {
+        self.misled_at.is_some_and(|at| at >= since)
     }
 
     fn set(&mut self, now: Time, is_smooth: bool, leader: Option<HostIndex>) {
-        (self.leaderless, self.counted_at) = (self.leaderless(now), now);
+        (self.stalled, self.counted_at) = (self.stalled(now), now);
         (self.is_smooth, self.leader) = (is_smooth, leader);
     }
 
@@ -76,7 +91,8 @@ impl Conditions {
     /// Records the start of a process.
     pub(crate) fn note_start(&mut self, cluster: &Cluster, log: &Log) {
         if !self.is_smooth || self.leader.is_none() {
-            self.leaderless += CLOCK_INTERVAL;
+            self.stalled += CLOCK_INTERVAL;
+            self.has_restarted = true;
         }
         self.note_disturbance(cluster, log);
     }
@@ -85,12 +101,31 @@ impl Conditions {
         let running: Vec<HostIndex> =
             (0..cluster.hosts.len()).filter(|host| cluster.hosts[*host].is_running()).collect();
         let is_fast = |host: &Host| is_responsive(host) && host.longest_sync() <= cluster.setting.sync_max;
-        let is_smooth = cluster.network.is_reliable()
+        let is_prompt = cluster.network.is_reliable() && running.iter().all(|host| is_fast(&cluster.hosts[*host]));
+        let is_smooth = is_prompt
             && cluster.network.is_healed()
-            && running.iter().all(|host| is_fast(&cluster.hosts[*host]))
             && self.is_majority(cluster, log, &running, SpaceClass::Tombstones);
         let leader = self.leader.filter(|host| cluster.hosts[*host].is_running());
         self.set(cluster.now, is_smooth, leader);
+        self.note_clocks(cluster, log);
+        let is_upgraded = |host: &HostIndex| {
+            let control = cluster.hosts[*host].control();
+            control.is_some_and(|control| control.rings().layout().cluster_version() >= ClusterVersion::KEPT_WRITES)
+        };
+        self.is_upgraded |= self.is_smooth && self.leader.is_some() && running.iter().all(is_upgraded);
+        self.counts_outages = is_prompt && self.is_upgraded && self.wrong_clocks.is_empty() && self.doubtful.is_empty();
+    }
+
+    fn note_clocks(&mut self, cluster: &Cluster, log: &Log) {
+        let is_wrong = |host: &HostIndex| cluster.hosts[*host].clock_ahead_ms(cluster.now) != 0;
+        self.wrong_clocks.extend((0..cluster.hosts.len()).filter(is_wrong));
+        let has_wrong_clock = |id| self.wrong_clocks.iter().any(|host| cluster.hosts[*host].member_id() == Some(id));
+        if self.has_restarted && !self.wrong_clocks.is_empty() && log.configuration.has_quorum(has_wrong_clock) {
+            self.misled_at = Some(cluster.now);
+        }
+        if self.is_smooth && self.leader.is_some() && self.disturbed_at + RECOVERS_WITHIN <= cluster.now {
+            self.has_restarted = false;
+        }
     }
 
     /// Records whether a node is the leader. Called after each of its steps.

@@ -36,8 +36,8 @@ struct Lease {
     ttl: Duration,
     sent_at: Time,
     acknowledged_at: Time,
-    /// The total time without a leader when it was sent.
-    leaderless: Duration,
+    /// The total time for which the group's clock may have stalled when it was sent.
+    stalled: Duration,
 }
 
 /// The writes of one key.
@@ -102,8 +102,8 @@ impl Leases {
         let check = |(key, stored)| self.check_ttl_of(context, key, stored, response.clock_ms, excuses);
         let fault = shown(&request.query, &response.found).into_iter().find_map(check);
         if let ResponsePayload::Outcome(outcome) = &response.found {
-            let (sent_at, acknowledged_at, leaderless) = (request.sent.first_at, cluster.now, request.sent.leaderless);
-            let lease = Lease { revision: outcome.revision, ttl: Duration::ZERO, sent_at, acknowledged_at, leaderless };
+            let (sent_at, acknowledged_at, stalled) = (request.sent.first_at, cluster.now, request.sent.stalled);
+            let lease = Lease { revision: outcome.revision, ttl: Duration::ZERO, sent_at, acknowledged_at, stalled };
             match &request.query {
                 StrongQuery::Transact { transaction, .. } => self.acknowledge(transaction, outcome, lease),
                 StrongQuery::Run { program, .. } => {
@@ -133,16 +133,17 @@ impl Leases {
             ),
             None => Duration::ZERO,
         };
-        let leaderless = conditions.leaderless(cluster.now).saturating_sub(lease.leaderless);
+        let stalled = conditions.stalled(cluster.now).saturating_sub(lease.stalled);
         let latest = lease.acknowledged_at + lease.ttl + LATE_MAX + cluster.hop() * LATE_HOPS;
-        let is_early = cluster.now + left + ROUNDING < lease.sent_at + lease.ttl;
+        let is_early = cluster.now + left + ROUNDING < lease.sent_at + lease.ttl
+            && !excuses.excuse_strong(&[(Exemption::MostClocksJump, conditions.may_have_jumped(lease.sent_at))]);
         let is_late = stored.is_some()
             && requested_at + left > latest
-            && !excuses.excuse_strong(&[(Exemption::Leaderless, requested_at + left <= latest + leaderless)]);
+            && !excuses.excuse_strong(&[(Exemption::StalledClock, requested_at + left <= latest + stalled)]);
         (is_early || is_late).then(|| {
             let state = if stored.is_some() { format!("has {left:?} left") } else { "has expired".into() };
             let (ttl, at) = (lease.ttl, lease.acknowledged_at);
-            format!("{key:?} {state}: it got a TTL of {ttl:?} at {at}, and there was no leader for {leaderless:?}")
+            format!("{key:?} {state}: it got a TTL of {ttl:?} at {at}, and the clock may have stalled for {stalled:?}")
         })
     }
 }

@@ -153,8 +153,8 @@ impl StrongChecker {
         if request.tries > 0 {
             return;
         }
-        let leaderless = self.conditions.leaderless(now);
-        request.sent = Sent { first_at: now, at: now, leaderless, ..Sent::default() };
+        let stalled = self.conditions.stalled(now);
+        request.sent = Sent { first_at: now, at: now, stalled, ..Sent::default() };
         if let StrongQuery::Transact { name: Some(name), transaction } = &request.query {
             request.sent.reuses = clients.used_name(&request.client, now) == Some(*name);
             self.leases.begin(transaction);
