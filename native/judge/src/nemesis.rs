@@ -14,7 +14,7 @@ use tokio::runtime::{Builder, Runtime};
 
 use crate::cluster::Cluster;
 use crate::cluster::network::{LinkFault, Network};
-use crate::history::{Faults, HEALTHY_FOR, WrongClock, now};
+use crate::history::{Faults, HEALTHY_FOR, REPLICAS, WrongClock, now};
 
 /// The node whose clock can be wrong. Only it pays for libfaketime.
 const FAKED_NODE: usize = 1;
@@ -37,6 +37,8 @@ enum Fault {
     WrongClock,
     /// A node gets another weight. The rebalancing continues during the next faults.
     Reweight,
+    /// A node leaves the cluster, and joins it again. In every other round, this replaces the change of a weight.
+    Rejoin,
 }
 
 const FAULTS: [Fault; 8] = [
@@ -110,7 +112,7 @@ impl Nemesis {
     }
 
     /// Injects the faults of a round, and leaves all nodes running.
-    pub(crate) fn round(&mut self, cluster: &mut Cluster) -> Result<()> {
+    pub(crate) fn round(&mut self, cluster: &mut Cluster, number: usize) -> Result<()> {
         let start = now();
         cluster.wait(HEALTHY_FOR)?;
         self.faults.healthy = start..now();
@@ -120,6 +122,9 @@ impl Nemesis {
         network_faults.resize(FAULTS.len() - 1, None);
         network_faults.shuffle(&mut self.rng);
         let mut faults = FAULTS;
+        if number % 2 == 1 && cluster.nodes.len() > REPLICAS.into() {
+            faults = faults.map(|fault| if fault == Fault::Reweight { Fault::Rejoin } else { fault });
+        }
         faults.shuffle(&mut self.rng);
         for fault in faults {
             if fault != Fault::Wipe
@@ -160,7 +165,7 @@ impl Nemesis {
             Fault::KillAll => {}
             Fault::Pause | Fault::Kill => victims.truncate(self.rng.random_range(1..=minority)),
             Fault::WrongClock => victims = vec![FAKED_NODE],
-            Fault::Restart | Fault::Wipe | Fault::Reweight => victims.truncate(1),
+            Fault::Restart | Fault::Wipe | Fault::Reweight | Fault::Rejoin => victims.truncate(1),
         }
         if fault == Fault::Wipe {
             cluster.wait_until_synced()?;
@@ -169,7 +174,7 @@ impl Nemesis {
         match fault {
             Fault::Pause => self.pause(cluster, &victims),
             Fault::WrongClock => self.skew_clock(cluster),
-            Fault::Reweight => self.reweight(cluster, victims[0]),
+            Fault::Reweight | Fault::Rejoin => self.change_layout(fault, cluster, victims[0]),
             Fault::Kill | Fault::KillAll | Fault::Restart | Fault::Wipe => self.restart(fault, cluster, &victims),
         }
     }
@@ -207,10 +212,15 @@ impl Nemesis {
         Ok(())
     }
 
-    fn reweight(&mut self, cluster: &mut Cluster, node: usize) -> Result<()> {
+    fn change_layout(&mut self, fault: Fault, cluster: &mut Cluster, node: usize) -> Result<()> {
         // The change needs a majority, which the fault of the network may deny it.
         cluster.wait(self.millis(1_500, 3_500))?;
         self.network.heal();
+        if fault == Fault::Rejoin {
+            self.weights[node] = 1;
+            cluster.decommission(node)?;
+            return cluster.start(node);
+        }
         self.weights[node] = self.weights[node] % 3 + 1;
         let weight = format!("--weight={}={}", cluster.nodes[node].name, self.weights[node]);
         cluster.administer(&["layout", "apply", "--yes", &weight])

@@ -126,7 +126,7 @@ impl Run<'_> {
         self.cluster.bootstrap()?;
         for generation in 0.. {
             let plan = Plan { generation, is_impatient: true, is_mixed: false };
-            under_load(&mut self.clients, plan, || nemesis.round(&mut self.cluster))?;
+            under_load(&mut self.clients, plan, || nemesis.round(&mut self.cluster, generation))?;
             for fault in nemesis.injected.drain(..) {
                 *self.report.faults.entry(fault).or_default() += 1;
             }

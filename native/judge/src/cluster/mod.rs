@@ -151,6 +151,27 @@ impl Cluster {
         })
     }
 
+    /// Makes a node hand off its data, and waits until it has exited.
+    pub(crate) fn decommission(&mut self, node: usize) -> Result<()> {
+        self.wait_until_synced()?;
+        // Its exit is expected, so `wait` must not see the process.
+        let mut process = self.nodes[node].process.take().context("the node is not running")?;
+        let address = self.nodes[node].endpoint.http;
+        let mut is_leaving = false;
+        self.wait_until(|_| {
+            if process.try_wait()?.is_some() {
+                return Ok(());
+            }
+            if !is_leaving {
+                http::send_json(address, "POST /gossip/leave", &[], None, STATUS_TIMEOUT)?;
+                is_leaving = true;
+            }
+            bail!("the node has not left")
+        })?;
+        ensure!(process.wait()?.success(), "the node has exited with an error instead of leaving");
+        Ok(())
+    }
+
     /// Lets time pass. Fails if a node exits, or the user interrupts.
     pub(crate) fn wait(&mut self, length: Duration) -> Result<()> {
         let deadline = now() + length;
