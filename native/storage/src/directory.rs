@@ -7,8 +7,11 @@ use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU32, Ordering};
 
 use quorate_core::cluster_version::ClusterVersion;
+use quorate_core::storage::StorageError;
 
 use super::DiskEngine;
+use super::journal::Journal;
+use super::volume::{Volume, free_bytes_of};
 
 /// The format of a new directory, and the oldest one that this binary reads: no released version wrote formats 1 to 3.
 /// The format file has a line with the number, and one that names the engine.
@@ -26,7 +29,7 @@ const REPEAT_TITLE: &str = "again: format ";
 const FORMAT_FILE: &str = "format";
 /// Held locked by the process that uses the directory.
 const LOCK_FILE: &str = "quorate.lock";
-/// The two files of the write-ahead log. A missing file is treated as empty.
+/// The two files of the write-ahead log.
 pub(super) const JOURNAL: [&str; 2] = ["journal.0", "journal.1"];
 /// The directory with the files of large rows.
 const VALUES: &str = "values";
@@ -215,9 +218,25 @@ impl DataDirectory {
         }
         unless_missing(fs::remove_file(Self::corrupt_mark(&self.path)))?;
         File::open(&old)?.sync_all()?;
-        File::open(&self.path)?.sync_all()?;
+        // The new store gets its write-ahead log first, or a crash would leave it looking as if it had lost one.
+        self.start_journal()?;
         fs::rename(self.path.join(STORE_SALVAGED), self.store())?;
         File::open(&self.path)?.sync_all().map(|()| old)
+    }
+
+    fn start_journal(&self) -> io::Result<()> {
+        let volume = Volume::new(free_bytes_of(&self.path), None);
+        match Journal::open(self.journal_files()?, 0, &volume, |_| Ok(())) {
+            Ok(_) => Ok(()),
+            Err(StorageError::Full) => Err(io::ErrorKind::StorageFull.into()),
+            Err(error) => Err(io::Error::other(error)),
+        }
+    }
+
+    /// Returns true if a node has run in this directory, and so has started the write-ahead log. It raises the format
+    /// when it enters a cluster, before it stores a key.
+    pub(super) fn was_used(&self) -> bool {
+        self.format.load(Ordering::Relaxed) > FORMAT
     }
 
     /// Raises the format to that of `cluster_version`, so that older binaries reject data that they cannot
@@ -234,16 +253,17 @@ impl DataDirectory {
         Ok(())
     }
 
-    /// Opens the files of the write-ahead log, creating them if needed.
+    /// Opens the files of the write-ahead log. A missing one is created empty, and its loss is noticed when it is read.
     pub(crate) fn journal(&self) -> Result<[File; 2], DirectoryError> {
+        self.journal_files().map_err(|source| DirectoryError::from_io(&self.path, source))
+    }
+
+    fn journal_files(&self) -> io::Result<[File; 2]> {
         let open =
             |name| OpenOptions::new().create(true).truncate(false).read(true).write(true).open(self.path.join(name));
-        let open = || {
-            let files = [open(JOURNAL[0])?, open(JOURNAL[1])?];
-            File::open(&self.path)?.sync_all()?;
-            Ok(files)
-        };
-        open().map_err(|source| DirectoryError::from_io(&self.path, source))
+        let files = [open(JOURNAL[0])?, open(JOURNAL[1])?];
+        File::open(&self.path)?.sync_all()?;
+        Ok(files)
     }
 
     /// Returns the directory with the files of large rows.

@@ -12,6 +12,8 @@ use quorate_core::storage::{Batch, FreeSpace, PageLimit, Space, SpaceClass, Stor
 use super::barrier::Barrier;
 use super::bits::wide;
 use super::directory::DataDirectory;
+use super::engine::Engine;
+use super::journal;
 use super::journaled::Journaled;
 use super::key_count::KeyCount;
 use super::reclaiming::Reclaimer;
@@ -45,6 +47,16 @@ pub(super) struct Disk {
     directory: Arc<DataDirectory>,
 }
 
+/// Returns true if an engine has a row. Each has passed through the journal.
+fn has_rows(engine: &dyn Engine) -> Result<bool, StorageError> {
+    for table in Table::ALL {
+        if engine.range(table, &[], None)?.next().is_some() {
+            return Ok(true);
+        }
+    }
+    Ok(false)
+}
+
 impl Disk {
     /// Opens the store in a data directory.
     pub(super) fn open(
@@ -61,6 +73,10 @@ impl Disk {
             values.enable();
         }
         let files = directory.journal().map_err(|error| StorageError::Io(error.to_string()))?;
+        // Only a first start may find no journal. If just one file is lost, the other's header shows it.
+        if files.iter().all(journal::is_blank) && (directory.was_used() || has_rows(&*engine)?) {
+            return Err(StorageError::Corrupt("both files of the journal are missing or empty".into()));
+        }
         let journaled = Journaled::open(engine.clone(), files, JOURNAL_FILE_BYTES, values, volume, cache)?;
         let count = engine.count(Table::Objects)?;
         let (engine, (barrier, wants_compression)) = (Arc::new(journaled), Default::default());

@@ -3,7 +3,6 @@
 
 use std::collections::BTreeSet;
 use std::fmt;
-use std::fs::File;
 use std::path::PathBuf;
 use std::sync::Arc;
 
@@ -12,7 +11,7 @@ use quorate_core::storage::{Batch, MemoryStore, Space, Storage as _, StorageErro
 
 use super::directory::DataDirectory;
 use super::engine::{from_io, from_writing};
-use super::journal::{Journal, Medium as _, Replay};
+use super::journal::{Medium as _, Replay};
 use super::losses::{self, CorruptRows};
 use super::table::{Table, Write};
 use super::target::{Gap, Target};
@@ -162,8 +161,6 @@ pub(super) fn salvage(
             let has_lost_rows = caller == Caller::Operator && !salvaged.corrupt.counts().is_empty();
             let keeps_old = has_lost_rows || salvaged.recovery.is_some();
             salvaged.set_aside = directory.replace_store(keeps_old).map_err(not_written)?;
-            // Start a new journal, or the next salvage would report it as lost.
-            Journal::open(journal_files(directory)?, 0, volume, |_| Ok(()))?;
             Ok(salvaged)
         }
         refused => directory.clear_new_store().map_err(not_written).and(refused),
@@ -195,13 +192,10 @@ fn copy(directory: &DataDirectory, mut target: Target<'_>, caller: Caller) -> Re
     Ok(Salvaged { gaps: target.gaps, corrupt, wal, recovery, set_aside: None })
 }
 
-fn journal_files(directory: &DataDirectory) -> Result<[File; 2], StorageError> {
-    directory.journal().map_err(|error| StorageError::Io(error.to_string()))
-}
-
 /// Copies the rows of the journal.
 fn replay(directory: &DataDirectory, target: &mut Target<'_>) -> Result<Wal, StorageError> {
-    let [one, other] = journal_files(directory)?.map(|file| file.content().map_err(|error| from_io(&error)));
+    let files = directory.journal().map_err(|error| StorageError::Io(error.to_string()))?;
+    let [one, other] = files.map(|file| file.content().map_err(|error| from_io(&error)));
     let mut contents = [one?, other?];
     let replay = Replay::read(&mut contents, target.volume);
     let wal = match replay.is_closed {

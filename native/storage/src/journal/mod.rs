@@ -21,7 +21,7 @@ use quorate_core::storage::StorageError;
 
 use super::locked;
 use super::volume::{Volume, readable_content};
-use header::{HEADER_BYTES, Header, LENGTH_AT, length_to_bytes};
+use header::{HEADER_BYTES, Header, LENGTH_AT, USED_BYTES, length_to_bytes};
 pub(super) use record::Record;
 pub(super) use replay::Replay;
 
@@ -64,6 +64,15 @@ impl Medium for File {
         #[cfg(feature = "planted")]
         super::stuck::wait();
         self.sync_data()
+    }
+}
+
+/// Returns true if a file has no header, as before the first start. Where it is unreadable, [`Replay`] decides.
+pub(super) fn is_blank(file: &File) -> bool {
+    let mut header = [0; USED_BYTES];
+    match file.read_exact_at(&mut header, 0) {
+        Ok(()) => header == [0; USED_BYTES],
+        Err(error) => error.kind() == io::ErrorKind::UnexpectedEof,
     }
 }
 

@@ -81,11 +81,10 @@ fn open_with_free(
     free: impl Fn() -> Result<u64, StorageError> + Send + Sync + 'static,
 ) -> Store {
     let directory = DataDirectory::open(path, engine, |store| engine.make(store)).expect("opens");
-    directory.need(ClusterVersion::NEWEST).expect("the directory is there");
-    Store::on_disk(
-        Disk::open(&directory.into(), Volume::new(Box::new(free), None).into(), Durability::Os, CacheSize::MIN)
-            .expect("opens"),
-    )
+    let volume = Volume::new(Box::new(free), None).into();
+    let disk = Disk::open(&directory.into(), volume, Durability::Os, CacheSize::MIN).expect("opens");
+    disk.need(ClusterVersion::NEWEST).expect("the directory is there");
+    Store::on_disk(disk)
 }
 
 /// Returns the key and the row of an object, as the core stores them.

@@ -133,3 +133,34 @@ fn a_lost_journal_or_table_directory_is_never_reported_as_intact() {
         assert!(report.contains(expected), "{lost:?}: {report}");
     }
 }
+
+#[test]
+fn a_first_start_that_crashed_before_it_had_a_journal_is_resumed() {
+    for (kind, engine) in [(StorageKind::Lsm, DiskEngine::Lsm), (StorageKind::Btree, DiskEngine::Btree)] {
+        for has_files in [false, true] {
+            let root = tempfile::tempdir().expect("a directory");
+            let directory = DataDirectory::open(root.path(), engine, |store| engine.make(store)).expect("opens");
+            if has_files {
+                directory.journal().expect("created");
+            }
+            drop(directory);
+            drop(open(root.path(), kind));
+            assert!(!root.path().join("corrupt.1").exists());
+        }
+    }
+}
+
+#[test]
+fn a_store_of_the_first_format_notices_a_lost_journal_by_its_rows() {
+    let root = tempfile::tempdir().expect("a directory");
+    let open = || Store::open(root.path(), StorageKind::Lsm, Durability::Sync, CacheSize::MIN);
+    let mut store = open().expect("opens");
+    let (key, row) = object(1, 0, 100);
+    store.apply(batch(&[(Space::Objects, key.to_vec(), Some(row.to_vec()))])).expect("applies");
+    store.checkpoint().expect("writes");
+    drop(store);
+    for name in ["journal.0", "journal.1"] {
+        fs::remove_file(root.path().join(name)).expect("removes");
+    }
+    assert!(matches!(open(), Err(OpenError::Corrupt { .. })));
+}

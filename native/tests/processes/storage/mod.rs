@@ -7,3 +7,4 @@ pub(super) mod disks;
 #[cfg(all(target_os = "linux", target_env = "gnu"))]
 pub(super) mod fsyncs;
 pub(super) mod hung_reads;
+pub(super) mod lost_wal;
