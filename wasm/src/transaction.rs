@@ -52,7 +52,9 @@ struct StepBody {
     #[serde(with = "preserve")]
     value: JsValue,
     amount: Option<f64>,
-    ttl_s: Option<f64>,
+    /// Undefined and null differ for `renew`.
+    #[serde(with = "preserve")]
+    ttl_s: JsValue,
 }
 
 impl Options for StepBody {
@@ -114,7 +116,10 @@ fn condition(ConditionBody { key, revision, exists, value }: ConditionBody) -> R
 
 fn step(body: StepBody) -> Result<Op, JsError> {
     let verbs = (body.get, body.put, body.delete, body.add, body.renew);
-    match (verbs, !body.value.is_undefined(), body.amount, body.ttl_s) {
+    let has_ttl = !body.ttl_s.is_undefined();
+    let ttl_s: Option<f64> =
+        serde_wasm_bindgen::from_value(body.ttl_s).map_err(|_| invalid("ttl_s must be a number or null"))?;
+    match (verbs, !body.value.is_undefined(), body.amount, ttl_s) {
         ((Some(key), None, None, None, None), false, None, None) => Ok(Op::Get(strong_key(&key)?)),
         ((None, Some(key), None, None, None), true, None, ttl_s) => put(&key, &body.value, ttl_s),
         ((None, None, Some(key), None, None), false, None, None) => Ok(Op::Delete(strong_key(&key)?)),
@@ -122,12 +127,12 @@ fn step(body: StepBody) -> Result<Op, JsError> {
             let amount = options::whole("amount", amount.unwrap_or(1.0), -SAFE_INTEGER_MAX..=SAFE_INTEGER_MAX);
             Ok(Op::Add { key: strong_key(&key)?, amount: amount.map_err(invalid)? })
         }
-        ((None, None, None, None, Some(key)), false, None, ttl_s) => {
+        ((None, None, None, None, Some(key)), false, None, ttl_s) if has_ttl => {
             Ok(Op::Renew { key: strong_key(&key)?, ttl_ms: ttl_ms(ttl_s)? })
         }
         _ => Err(invalid(
             "a step must be { get: KEY }, { put: KEY, value, ttl_s? }, { delete: KEY }, { add: KEY, amount? } or \
-             { renew: KEY, ttl_s? }",
+             { renew: KEY, ttl_s }",
         )),
     }
 }

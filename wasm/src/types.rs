@@ -284,13 +284,13 @@ export interface WatchOptions extends ClientOptions {
 }
 export interface Transaction { if?: Condition[]; then?: Step[]; else?: Step[] }
 export type Condition = { key: string } & ({ revision: number } | { value: Json } | { exists: boolean });
-/** `renew` without `ttl_s` removes the TTL. */
+/** `renew` with `ttl_s: null` removes the TTL. */
 export type Step =
   | { get: string }
   | { put: string; value: Json; ttl_s?: number | null }
   | { delete: string }
   | { add: string; amount?: number }
-  | { renew: string; ttl_s?: number | null };
+  | { renew: string; ttl_s: number | null };
 
 export interface StrongKey {
   key: string;

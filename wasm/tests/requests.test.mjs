@@ -106,7 +106,7 @@ scenario("a transaction runs one of its branches atomically", (_, call) => {
     [{ then: [{ put: "a", value: "x" }, { add: "n" }, { add: "n", amount: -5 }] }, outcome(true, 1, { created_revision: 1 }, { sum: 1 }, { sum: -4 })],
     [{ if: [{ key: "a", value: "x" }, { key: "n", revision: 1 }], then: [{ get: "n" }, { get: "b" }] }, outcome(true, 1, entry("n", -4, 1), null)],
     [{ if: [{ key: "a", exists: false }], then: [{ get: "a" }], else: [{ delete: "n" }] }, outcome(false, 2, { deleted: true })],
-    [{ then: [{ renew: "a", ttl_s: 60 }, { renew: "n" }] }, outcome(true, 2, { renewed: true }, { renewed: false })],
+    [{ then: [{ renew: "a", ttl_s: 60 }, { renew: "n", ttl_s: null }] }, outcome(true, 2, { renewed: true }, { renewed: false })],
     [{ then: [{ put: "b", value: 1 }, { add: "a" }] }, failed("invalid_argument")],
     [{ then: [{ put: "b", value: 9.223e18 }, { add: "b", amount: 9e15 }] }, failed("invalid_argument")],
     [{ then: Array(129).fill({ get: "a" }) }, failed("invalid_argument")],
@@ -254,4 +254,8 @@ test("the README's examples of listing and strong keys return what their comment
     assert.equal(checked.match(/assert\.deepEqual/g).length, 2);
     new Function("Cluster", "assert", checked)(Cluster, assert);
   }
+});
+
+scenario("a renewal needs its TTL", (_, call) => {
+  assert.throws(() => call("strongTransaction", "A", { then: [{ renew: "a" }] }), /renew: KEY, ttl_s/);
 });

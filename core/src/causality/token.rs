@@ -5,7 +5,8 @@
 //! HMAC-SHA256 (RFC 2104) over both and the key. Format 2 adds idempotency keys after the vector, so that a replica
 //! which never held a write recognises its duplicates once the context has replaced it. Format 3 adds the
 //! state of a counter: the next increment supersedes its dot, but a delete must still remove what its client has read.
-//! Format 4 adds a time by which data that the context leaves out had expired.
+//! Format 4 adds a time by which data that the context leaves out had expired. Format 5 says that the context covers
+//! several values: its byte is followed by the format byte and the content of one of the others.
 
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -29,6 +30,9 @@ const FORMAT_WITH_REQUESTS: u8 = 2;
 const FORMAT_WITH_COUNTER: u8 = 3;
 /// The format that may have a counter, and has an expiry time, from `ClusterVersion::GENERATIONS` on.
 const FORMAT_WITH_EXPIRY: u8 = 4;
+/// The format of a context that covers several values, from `ClusterVersion::KEPT_WRITES` on. The HTTP API and its
+/// clients recognise this byte.
+const FORMAT_OF_SIBLINGS: u8 = 5;
 /// The most runs of a counter in a context, which must fit an HTTP header.
 pub(super) const RUNS_MAX: usize = 48;
 /// Maximum encoded size of an idempotency key: a dot range index, a counter and the key itself, all as varints.
@@ -39,7 +43,7 @@ const MAC_BYTES: usize = 16;
 const RANGE_BYTES_MAX: usize = 16 + 9 + 9;
 /// Maximum size of a token before base64 encoding. The dot range count takes two bytes.
 const TOKEN_BYTES_MAX: usize =
-    1 + 2 + limits::ACTORS_MAX * RANGE_BYTES_MAX + 1 + limits::CONTEXT_REQUESTS_MAX * REQUEST_BYTES_MAX + MAC_BYTES;
+    2 + 2 + limits::ACTORS_MAX * RANGE_BYTES_MAX + 1 + limits::CONTEXT_REQUESTS_MAX * REQUEST_BYTES_MAX + MAC_BYTES;
 /// Maximum length of a token's text, in bytes.
 pub(crate) const CONTEXT_TEXT_BYTES_MAX: usize = TOKEN_BYTES_MAX.div_ceil(3) * 4;
 
@@ -88,7 +92,7 @@ pub enum ContextError {
         length: usize,
     },
     /// The format is unknown to this node.
-    #[error("the context has the unknown format {format}: this node supports {FORMAT} to {FORMAT_WITH_EXPIRY}")]
+    #[error("the context has the unknown format {format}: this node supports {FORMAT} to {FORMAT_OF_SIBLINGS}")]
     UnknownFormat {
         /// The format byte.
         format: u8,
@@ -148,6 +152,13 @@ impl ClientContext {
         sealed_text(secret, key, crate::wire::encode(&(FORMAT_WITH_REQUESTS, versions, requests)))
     }
 
+    /// Converts a context that this node has just encoded to the format which says that it covers several values.
+    pub(crate) fn of_siblings(secret: &ContextSecret, key: &Key, text: &str) -> String {
+        let token = URL_SAFE_NO_PAD.decode(text).expect("this node has encoded it");
+        let content = &token[..token.len() - MAC_BYTES];
+        sealed_text(secret, key, [&[FORMAT_OF_SIBLINGS], content].concat())
+    }
+
     /// Decodes like [`decode`], keeping the idempotency keys.
     pub(crate) fn decode(secret: &ContextSecret, key: &Key, text: &str) -> Result<Self, ContextError> {
         let token = open(text)?;
@@ -198,7 +209,7 @@ fn open(text: &str) -> Result<Vec<u8>, ContextError> {
     }
     let token = URL_SAFE_NO_PAD.decode(text).map_err(|_| ContextError::NotBase64)?;
     match token.first() {
-        Some(&format) if !(FORMAT..=FORMAT_WITH_EXPIRY).contains(&format) => {
+        Some(&format) if !(FORMAT..=FORMAT_OF_SIBLINGS).contains(&format) => {
             Err(ContextError::UnknownFormat { format })
         }
         _ => Ok(token),
@@ -212,6 +223,10 @@ fn split(token: &[u8]) -> Result<(&[u8], &[u8; MAC_BYTES]), ContextError> {
 }
 
 fn content(sealed: &[u8]) -> Result<ClientContext, ContextError> {
+    let sealed = sealed.strip_prefix(&[FORMAT_OF_SIBLINGS]).unwrap_or(sealed);
+    if !matches!(sealed.first(), Some(FORMAT..=FORMAT_WITH_EXPIRY)) {
+        return Err(ContextError::Malformed);
+    }
     let read = || {
         let (versions, rest): (VersionVector, _) = postcard::take_from_bytes(&sealed[1..]).ok()?;
         let (requests, rest): (Vec<WireRequest>, _) =
@@ -296,7 +311,9 @@ mod tests {
             ("", Err(ContextError::TooShort { length: 0 })),
             ("AQ", Err(ContextError::TooShort { length: 1 })),
             (&sealed(&k, &[FORMAT]), Err(ContextError::TooShort { length: 17 })),
-            (&sealed(&k, &[5, 0]), Err(ContextError::UnknownFormat { format: 5 })),
+            (&sealed(&k, &[6, 0]), Err(ContextError::UnknownFormat { format: 6 })),
+            (&ClientContext::of_siblings(&secret(), &k, &good), Ok(context(&[(1, 0, 5)]))),
+            (&sealed(&k, &[FORMAT_OF_SIBLINGS, FORMAT_OF_SIBLINGS, 0, 0]), Err(ContextError::Malformed)),
             (&sealed(&k, &[FORMAT_WITH_REQUESTS, 0]), Err(ContextError::Malformed)),
             (&sealed(&k, &[FORMAT_WITH_REQUESTS, 0, 1, 0, 1, 7, 7]), Err(ContextError::Malformed)),
             (&sealed(&k, &[FORMAT, 1]), Err(ContextError::Malformed)),

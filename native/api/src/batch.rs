@@ -16,7 +16,7 @@ pub const BATCH_OPERATIONS_MAX: usize = 1_000;
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct BatchRequest<'a> {
-    /// 1 to 1,000 operations, executed concurrently.
+    /// 1 to 1,000 operations. Those on one key are executed in order, and the others concurrently.
     #[serde(borrow, deserialize_with = "operations")]
     pub operations: Vec<BatchOperation<'a>>,
 }
@@ -61,6 +61,9 @@ pub struct BatchOperation<'a> {
     /// For `put` and `delete`: the causal context from a read.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub context: Option<String>,
+    /// For `put`: true if the value merges the siblings that `context` covers.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub merged: Option<bool>,
     /// For `put`: the TTL in seconds.
     #[serde(default, deserialize_with = "whole", skip_serializing_if = "Option::is_none")]
     pub ttl_s: Option<u64>,
@@ -98,7 +101,8 @@ impl<'a> BatchResponse<'a> {
 pub struct BatchResult<'a> {
     /// The HTTP status.
     pub status: u16,
-    /// The causal context for the next write of the key; present with status 200 and 404.
+    /// The causal context for the next write of the key; present with status 200 and 404, unless a change
+    /// does not return the key's value.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub context: Option<&'a str>,
     /// The response body.

@@ -72,12 +72,8 @@ pub struct ChangeRequest<'a> {
     #[serde(deserialize_with = "names", skip_serializing_if = "Option::is_none")]
     pub remove: Option<Vec<String>>,
     /// The key's new TTL in seconds, or null to remove its TTL. If absent, the TTL is kept.
-    #[serde(deserialize_with = "ttl", skip_serializing_if = "Option::is_none")]
+    #[serde(deserialize_with = "super::fields::whole_or_null", skip_serializing_if = "Option::is_none")]
     pub ttl_s: Option<Option<u64>>,
-}
-
-fn ttl<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<Option<u64>>, D::Error> {
-    whole(deserializer).map(Some)
 }
 
 fn too_many<E: Error>() -> E {

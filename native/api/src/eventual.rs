@@ -20,6 +20,9 @@ pub struct PutRequest<'a> {
     /// The causal context from a read; an alternative to the `X-Quorate-Context` header.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub context: Option<String>,
+    /// True if the value merges the siblings that the context covers; an alternative to the `merged` parameter.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub merged: Option<bool>,
     /// The TTL in seconds; an alternative to the `ttl_s` parameter.
     #[serde(default, deserialize_with = "whole", skip_serializing_if = "Option::is_none")]
     pub ttl_s: Option<u64>,
@@ -49,6 +52,9 @@ pub struct KvSetRequest<'a> {
     /// The causal context from a read; an alternative to the `X-Quorate-Context` header.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub context: Option<String>,
+    /// True if the value merges the siblings that the context covers; an alternative to the `merged` parameter.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub merged: Option<bool>,
     /// The TTL in seconds; an alternative to the `ttl_s` parameter.
     #[serde(default, deserialize_with = "whole", skip_serializing_if = "Option::is_none")]
     pub ttl_s: Option<u64>,
@@ -102,7 +108,7 @@ pub struct ReadResponse<'a> {
     #[serde(rename = "type", skip_serializing_if = "Option::is_none")]
     #[cfg_attr(feature = "schema", schemars(with = "Option<String>"))]
     pub crdt_type: Option<CrdtType>,
-    /// The value, if it is JSON or a CRDT.
+    /// The value, if it is JSON or a CRDT. If there are `siblings`, it is only the newest of them.
     #[serde(borrow, default, deserialize_with = "present", skip_serializing_if = "Option::is_none")]
     pub value: Option<&'a RawValue>,
     /// The value in Base64, if it is not JSON or has surrounding whitespace.
@@ -119,7 +125,8 @@ pub struct ReadResponse<'a> {
     pub deadline_ms: Option<u64>,
     /// The writes that the key has seen, for display.
     pub vector_clock: VectorClock<'a>,
-    /// The causal context: a write with it replaces exactly the values in this response.
+    /// The causal context: a write with it replaces exactly the values in this response. If there are `siblings`, a put
+    /// with it needs `merged`.
     pub context: &'a str,
     /// The time at which the value was written, in seconds since the Unix epoch.
     pub timestamp: u64,
@@ -217,8 +224,9 @@ pub struct WriteResponse<'a> {
     pub replication_result: ReplicationResult<'a>,
     /// The writes that the key has seen, for display.
     pub vector_clock: VectorClock<'a>,
-    /// The causal context for the next write of the key.
-    pub context: &'a str,
+    /// The causal context for the next write of the key; absent if a change does not return the key's value.
+    #[serde(borrow, skip_serializing_if = "Option::is_none")]
+    pub context: Option<&'a str>,
     /// The number of operations in the responding node's operation log.
     pub event_count: usize,
     /// The version of the layout by which the request was routed.

@@ -24,6 +24,11 @@ pub(super) fn whole<'de, D: Deserializer<'de>, T: TryFrom<i128>>(deserializer: D
     integer.and_then(|integer| T::try_from(integer).ok()).map(Some).ok_or_else(refused)
 }
 
+/// Like [`whole`], but tells `null` from an absent field.
+pub(super) fn whole_or_null<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<Option<u64>>, D::Error> {
+    whole(deserializer).map(Some)
+}
+
 /// Reads the first `max` elements of a list, and its whole length. A parsed element takes 80 times the memory of its
 /// shortest JSON.
 pub(super) fn bounded<'de, D: Deserializer<'de>, T: Deserialize<'de>>(

@@ -82,6 +82,15 @@ pub const CLUSTER: &str = "x-quorate-cluster";
 /// The response header that repeats the request's cluster ID, if the node has left that empty cluster for its present one.
 pub const FORMER_CLUSTER: &str = "x-quorate-former-cluster";
 
+/// Returns true if a context is from a read that returned several values, so that a put with it must be marked as
+/// `merged`. Only clusters that know this flag issue such contexts.
+#[doc(hidden)]
+#[must_use]
+pub const fn covers_siblings(context: &str) -> bool {
+    // Its first byte is 5, which these two characters encode in Base64.
+    matches!(context.as_bytes(), [b'B', b'Q'..=b'Z' | b'a'..=b'f', ..])
+}
+
 /// Percent-encodes a key or a parameter for a path or a query.
 #[must_use]
 pub fn encoded(text: &str) -> PercentEncode<'_> {

@@ -6,7 +6,7 @@ use serde::de::Error as _;
 use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::value::RawValue;
 
-use super::fields::{bounded, present, whole};
+use super::fields::{bounded, present, whole, whole_or_null};
 
 /// The maximum length of each list in a transaction.
 pub const TRANSACTION_STEPS_MAX: usize = 128;
@@ -87,9 +87,9 @@ pub struct TransactionStep<'a> {
     /// For `add`: the integer to add; defaults to 1.
     #[serde(default, deserialize_with = "whole", skip_serializing_if = "Option::is_none")]
     pub amount: Option<i64>,
-    /// For `put` and `renew`: the TTL in seconds; if absent or null, the key never expires.
-    #[serde(default, deserialize_with = "whole", skip_serializing_if = "Option::is_none")]
-    pub ttl_s: Option<u64>,
+    /// For `put` and `renew`: the TTL in seconds, or null if the key never expires. `renew` requires it.
+    #[serde(default, deserialize_with = "whole_or_null", skip_serializing_if = "Option::is_none")]
+    pub ttl_s: Option<Option<u64>>,
 }
 
 /// The outcome of a transaction.

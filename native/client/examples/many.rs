@@ -14,7 +14,7 @@ pub(crate) async fn run(client: &Client) -> Result<(), Box<dyn std::error::Error
     }
     let mut sum = 0;
     for found in client.get_many(prices.map(|(key, _)| key)).await {
-        if let Some(price) = found?.value() {
+        if let Some(price) = found?.value()? {
             sum += price.parse::<u32>()?;
         }
     }

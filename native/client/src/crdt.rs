@@ -94,9 +94,9 @@ impl Client {
     /// Reads a counter, or a plain value that is an integer. An absent key counts as 0.
     ///
     /// # Errors
-    /// [`ErrorKind::WrongType`] if the key's newest value has another type.
+    /// [`ErrorKind::WrongType`] if the key has another type, and [`ErrorKind::Siblings`] if it has several values.
     pub async fn get_counter(&self, key: &str) -> Result<i64, Error> {
-        merged(key, self.get(key).await?.value(), CrdtType::Counter)
+        merged(key, self.get(key).await?.value()?, CrdtType::Counter)
     }
 
     /// Reads a set. An absent key is empty.
@@ -104,15 +104,15 @@ impl Client {
     /// # Errors
     /// As [`Self::get_counter`].
     pub async fn get_set(&self, key: &str) -> Result<BTreeSet<String>, Error> {
-        merged(key, self.get(key).await?.value(), CrdtType::Set)
+        merged(key, self.get(key).await?.value()?, CrdtType::Set)
     }
 
     /// Reads a map, and deserialises the value of each field. An absent key is empty.
     ///
     /// # Errors
-    /// [`ErrorKind::WrongType`] if the key's newest value has another type, or a field does not match `T`.
+    /// As [`Self::get_counter`]. A field that does not match `T` is an [`ErrorKind::WrongType`].
     pub async fn get_map<T: DeserializeOwned>(&self, key: &str) -> Result<BTreeMap<String, T>, Error> {
-        merged(key, self.get(key).await?.value(), CrdtType::Map)
+        merged(key, self.get(key).await?.value()?, CrdtType::Map)
     }
 }
 

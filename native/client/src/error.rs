@@ -54,6 +54,10 @@ pub enum ErrorKind {
     /// The endpoints now belong to another cluster, for example a rebuilt one. Connect again to use it, and discard all
     /// contexts, revisions and locks.
     WrongCluster,
+    /// One value was expected, but the key has siblings: merge them, and write the result with the context of that read.
+    Siblings,
+    /// The operation was not executed, because an earlier one on its key in the same call failed or took too long.
+    Skipped,
     /// The cluster has no change feed: it is disabled, or the nodes need an upgrade.
     FeedDisabled,
 }
@@ -109,6 +113,17 @@ impl Error {
 
     pub(crate) const fn wrong_type(message: String) -> Self {
         Self::new(ErrorKind::WrongType, message)
+    }
+
+    pub(crate) fn siblings(count: usize) -> Self {
+        let message = format!("the key has {count} values: merge them, and write the result with the read's context");
+        Self::new(ErrorKind::Siblings, message)
+    }
+
+    /// Creates the error of an operation that was not sent. It is retryable if the write before it is.
+    pub(crate) fn skipped(is_retryable: bool) -> Self {
+        let message = "the operation was not executed, because an earlier write of its key has failed".into();
+        Self { is_retryable, ..Self::new(ErrorKind::Skipped, message) }
     }
 
     /// Creates a retryable error for a broken connection or stream.
@@ -205,6 +220,8 @@ impl Error {
             ("forbidden", _) => ErrorKind::Forbidden,
             ("too_large", _) => ErrorKind::TooLarge,
             ("too_many_siblings", _) => ErrorKind::TooManySiblings,
+            ("siblings", _) => ErrorKind::Siblings,
+            ("skipped", _) => ErrorKind::Skipped,
             ("wrong_type", _) => ErrorKind::WrongType,
             ("overloaded", _) => ErrorKind::Overloaded,
             ("quorum_not_met", _) => ErrorKind::QuorumNotMet,

@@ -3,7 +3,7 @@
 use std::ops::{Bound, RangeBounds};
 use std::time::Duration;
 
-use crate::api::DeletePrefixResponse;
+use crate::api::{DeletePrefixResponse, encoded};
 use crate::client::Client;
 use crate::error::Error;
 use crate::keys::Keys;
@@ -37,7 +37,8 @@ impl Client {
         self.put_with(key, value, WriteOptions::default()).await
     }
 
-    /// As [`Self::put`], with a causal context, or a custom quorum or timeout.
+    /// As [`Self::put`], with a causal context, or a custom quorum or timeout. With the context of a read that returned
+    /// siblings, `value` replaces all of them, so merge them first.
     ///
     /// # Errors
     /// As [`Self::put`].
@@ -101,10 +102,27 @@ impl Client {
         Keys::new(self.clone(), move |after| Request::list(&prefix, after).sorted(from.as_deref(), to.as_deref()))
     }
 
-    /// Deletes the next page of keys with a prefix, after a cursor.
+    /// Deletes the next page of keys with a prefix, after a cursor. `None` selects every key.
     #[doc(hidden)]
-    pub async fn delete_part(&self, prefix: &str, after: Option<&str>) -> Result<DeletePrefixResponse, Error> {
-        parse(&self.execute(Request::delete_all(prefix, after), None).await?.body)
+    pub async fn delete_part(&self, prefix: Option<&str>, after: Option<&str>) -> Result<DeletePrefixResponse, Error> {
+        parse(&self.delete_page(prefix, |keys| Request::delete_page(keys, after)).await?.body)
+    }
+
+    /// Deletes a page of the keys with a prefix, or of all keys. `request` gets the parameter that selects them.
+    pub(crate) async fn delete_page(
+        &self,
+        prefix: Option<&str>,
+        request: impl Fn(&str) -> Request,
+    ) -> Result<Response, Error> {
+        match prefix {
+            Some("") => Err(Error::invalid("the prefix is empty, so it would match every key; nothing was deleted")),
+            Some(prefix) => self.execute(request(&format!("prefix={}", encoded(prefix))), None).await,
+            None => match self.execute(request("all=true"), None).await {
+                // Release 0.3.0 rejects the parameter, and takes an empty prefix instead.
+                Err(error) if error.code() == Some("invalid_argument") => self.execute(request("prefix="), None).await,
+                result => result,
+            },
+        }
     }
 
     /// Reads a key, and returns the full JSON response.

@@ -1,6 +1,7 @@
 //! Multi-key operations. They are grouped into batches, each sent to a node that owns its keys. Each operation is
-//! retried individually, like a single-key request.
+//! retried individually, like a single-key request. The writes of one key keep their order.
 
+use std::collections::{HashMap, HashSet};
 use std::time::{Duration, Instant};
 
 use futures_util::stream::{self, StreamExt as _};
@@ -30,6 +31,19 @@ struct Item {
     operation: Option<String>,
     /// The error of the last attempt.
     failure: Option<Error>,
+}
+
+impl Item {
+    /// Pairs the item with the outcome of an attempt.
+    fn with(self, outcome: Result<Reply, Error>) -> (Self, Result<Reply, Error>) {
+        let outcome = outcome.map_err(|error| self.request.failed(error));
+        (self, outcome)
+    }
+}
+
+fn writes_a_key_twice(items: &[Item]) -> bool {
+    let mut written = HashSet::new();
+    items.iter().any(|item| !item.request.is_read() && !written.insert(&item.request.key))
 }
 
 /// The response to one operation. In a batch, it is the key's full JSON document.
@@ -73,7 +87,7 @@ impl Client {
     }
 
     /// Writes several keys, replacing their current values. Returns the result of [`Self::put`] for each key, in order.
-    /// The writes run concurrently, so no key should appear twice.
+    /// The writes of one key take effect in order, and the others concurrently.
     pub async fn put_many(
         &self,
         entries: impl IntoIterator<Item = (impl AsRef<str>, impl Into<Value>)>,
@@ -107,8 +121,8 @@ impl Client {
         self.write_many(keys.into_iter().map(|(key, context)| (key, None, context)), options).await
     }
 
-    /// Applies several changes concurrently. Returns the result of [`Self::change`] for each, in order. A key may appear
-    /// more than once.
+    /// Applies several changes. Returns the result of [`Self::change`] for each, in order. The changes of one key take
+    /// effect in order. Those that follow one with an unknown outcome may fail with [`crate::ErrorKind::Skipped`].
     pub async fn change_many(
         &self,
         changes: impl IntoIterator<Item = (impl AsRef<str>, Change)>,
@@ -170,14 +184,18 @@ impl Client {
             });
             outcomes.push(taken.err().map(Err));
         }
+        let is_ordered = writes_a_key_twice(&waiting);
         let (mut pause, mut attempt_timeout) = (PAUSE_MIN, TRY_MAX);
         for round in 1_usize.. {
             let batches = self.batches(waiting, round - 1);
-            let tried = stream::iter(batches).map(|batch| self.try_batch(batch, deadline, attempt_timeout));
-            let tried: Vec<Vec<_>> = tried.buffer_unordered(BATCHES_MAX).collect().await;
+            let tried = if is_ordered {
+                self.try_in_order(batches, deadline, attempt_timeout).await
+            } else {
+                let tried = stream::iter(batches).map(|batch| self.try_batch(batch, deadline, attempt_timeout));
+                tried.buffer_unordered(BATCHES_MAX).concat().await
+            };
             waiting = Vec::new();
-            for (item, outcome) in tried.into_iter().flatten() {
-                let outcome = outcome.map_err(|error| item.request.failed(error));
+            for (item, outcome) in tried {
                 match outcome.map_err(|error| error.after(item.failure.clone())) {
                     Err(error) if error.is_retryable() && Instant::now() < deadline.at => {
                         waiting.push(Item { failure: Some(error), ..item });
@@ -188,6 +206,7 @@ impl Client {
             if waiting.is_empty() {
                 break;
             }
+            waiting.sort_by_key(|item| item.place);
             if round % self.0.layout().nodes.len().max(1) == 0 {
                 self.refresh_layout(None);
                 self.pause(&mut pause, deadline.at).await;
@@ -200,10 +219,18 @@ impl Client {
     /// Groups operations into batches by target node. Each round uses the next node for each key.
     fn batches(&self, items: Vec<Item>, round: usize) -> Vec<Batch> {
         let (mut open, mut full) = (Vec::<Batch>::new(), Vec::new());
+        // The order of a key's nodes may change meanwhile, but its operations must go to one.
+        let mut chosen: HashMap<Option<String>, Endpoint> = HashMap::new();
         for item in items {
-            let nodes = self.0.nodes_for(item.request.key.as_deref());
-            let endpoint = nodes[round % nodes.len()].clone();
+            let choose = || {
+                let nodes = self.0.nodes_for(item.request.key.as_deref());
+                nodes[round % nodes.len()].clone()
+            };
+            let endpoint = chosen.entry(item.request.key.clone()).or_insert_with(choose).clone();
             let Some(bytes) = item.operation.as_ref().map(String::len) else {
+                // The open batch may have an earlier operation on this key.
+                let earlier = open.iter().position(|batch| batch.endpoint == endpoint);
+                full.extend(earlier.map(|index| open.swap_remove(index)));
                 full.push(Batch { endpoint, items: vec![item], bytes: 0 });
                 continue;
             };
@@ -223,6 +250,41 @@ impl Client {
         full
     }
 
+    /// Sends batches one after the other. No write overtakes a failed one of its key that may still take effect, by itself
+    /// or through a retry.
+    async fn try_in_order(
+        &self,
+        batches: Vec<Batch>,
+        deadline: Deadline,
+        attempt_timeout: Duration,
+    ) -> Vec<(Item, Result<Reply, Error>)> {
+        let mut tried = Vec::new();
+        // The keys of such writes, each with whether its write will be retried.
+        let mut blocked: HashMap<Option<String>, bool> = HashMap::new();
+        for batch in batches {
+            let (held, items): (Vec<Item>, _) =
+                batch.items.into_iter().partition(|item| blocked.contains_key(&item.request.key));
+            for item in held {
+                let error = Error::skipped(blocked[&item.request.key]);
+                tried.push((item, Err(error)));
+            }
+            if items.is_empty() {
+                continue;
+            }
+            for (item, mut outcome) in self.try_batch(Batch { items, ..batch }, deadline, attempt_timeout).await {
+                if let Err(error) = &mut outcome {
+                    if blocked.get(&item.request.key) == Some(&false) {
+                        *error = error.clone().permanent();
+                    } else if error.is_retryable() || error.may_appear() {
+                        blocked.insert(item.request.key.clone(), error.is_retryable());
+                    }
+                }
+                tried.push((item, outcome));
+            }
+        }
+        tried
+    }
+
     /// Sends the operations of a batch once.
     async fn try_batch(
         &self,
@@ -236,11 +298,11 @@ impl Client {
         if let [Item { request, operation: None, .. }] = &items[..] {
             let reply =
                 deadline.attempt(&endpoint, limit, self.try_at(&endpoint, request, limit)).await.map(Reply::Alone);
-            return items.pop().map(|item| (item, reply)).into_iter().collect();
+            return items.pop().map(|item| item.with(reply)).into_iter().collect();
         }
         match deadline.attempt(&endpoint, limit, self.send_batch(&endpoint, &items, limit)).await {
-            Ok(outcomes) => items.into_iter().zip(outcomes).collect(),
-            Err(error) => items.into_iter().map(|item| (item, Err(error.clone()))).collect(),
+            Ok(outcomes) => items.into_iter().zip(outcomes).map(|(item, outcome)| item.with(outcome)).collect(),
+            Err(error) => items.into_iter().map(|item| item.with(Err(error.clone()))).collect(),
         }
     }
 

@@ -10,7 +10,7 @@ use hyper::Method;
 use hyper::header::{ACCEPT, CONTENT_TYPE, HeaderValue};
 use serde::{Deserialize, Serialize};
 
-use crate::api::{BATCH, BatchOperation, CONTEXT, DATA, LAYOUT, TtlUnit, encoded};
+use crate::api::{BATCH, BatchOperation, CONTEXT, DATA, LAYOUT, TtlUnit, covers_siblings, encoded};
 use crate::change::{Change, whole_seconds};
 use crate::error::Error;
 use crate::names::check_key;
@@ -173,7 +173,7 @@ impl Request {
     /// Builds a request for a page of the keys with a prefix, with their values.
     #[must_use]
     pub fn list_with_values(prefix: &str, after: Option<&str>, limit: usize) -> Self {
-        let mut request = Self::for_prefix(Method::GET, prefix, after);
+        let mut request = Self::for_prefix(prefix, after);
         request.set("limit", Some(limit));
         request.set("values", Some(true));
         request
@@ -181,7 +181,7 @@ impl Request {
 
     /// Builds a request for a page of the keys with a prefix.
     pub(crate) fn list(prefix: &str, after: Option<&str>) -> Self {
-        let mut request = Self::for_prefix(Method::GET, prefix, after);
+        let mut request = Self::for_prefix(prefix, after);
         request.set("limit", Some(LIMIT));
         request
     }
@@ -201,9 +201,11 @@ impl Request {
         Self { wait, ..Self::about(Method::GET, None, target) }
     }
 
-    /// Builds a request that deletes the next page of keys with a prefix.
-    pub(crate) fn delete_all(prefix: &str, after: Option<&str>) -> Self {
-        Self::for_prefix(Method::DELETE, prefix, after)
+    /// Builds a request that deletes the next page of the keys that the parameter `keys` selects.
+    pub(crate) fn delete_page(keys: &str, after: Option<&str>) -> Self {
+        let mut request = Self::about(Method::DELETE, None, format!("{KEYS}?{keys}&"));
+        request.set("after", after);
+        request
     }
 
     /// Builds a read of strong keys. `target` must end with `?` or `&`.
@@ -232,9 +234,9 @@ impl Request {
         Self { content_type, body, batched: operations.len(), ..request }
     }
 
-    fn for_prefix(method: Method, prefix: &str, after: Option<&str>) -> Self {
+    fn for_prefix(prefix: &str, after: Option<&str>) -> Self {
         let target = format!("{KEYS}?prefix={}&", encoded(prefix));
-        let mut request = Self::about(method, None, target);
+        let mut request = Self::about(Method::GET, None, target);
         request.set("after", after);
         request
     }
@@ -248,6 +250,13 @@ impl Request {
     /// Returns true if the request has no side effects.
     pub(crate) fn is_read(&self) -> bool {
         self.method == Method::GET
+    }
+
+    /// Returns true for a put that replaces siblings. This client never shows one of them as the value, so its caller has
+    /// merged them. Other puts omit the flag, which release 0.3.0 rejects in a batch.
+    fn is_merged(&self) -> bool {
+        let context = self.context.as_ref().and_then(|context| context.to_str().ok());
+        self.method == Method::PUT && context.is_some_and(covers_siblings)
     }
 
     fn has_idempotency_key(&self) -> bool {
@@ -284,6 +293,7 @@ impl Request {
         }
         operation.idempotency_key = self.has_idempotency_key().then(|| text(&self.name));
         (operation.context, operation.ttl_s) = (self.context.as_ref().map(text), self.ttl_s);
+        operation.merged = self.is_merged().then_some(true);
         if self.is_json {
             operation.value =
                 Some(serde_json::from_slice(self.body.strip_prefix(PUT_START)?.strip_suffix(b"}")?).ok()?);
@@ -344,9 +354,10 @@ impl Request {
     ) -> Result<Response, ConnectionError> {
         let timeout_ms = (limit - limit / 10).as_millis().max(1);
         let regions = if self.key.is_some() && !self.is_strong { regions.query() } else { "" };
+        let merged = if self.is_merged() { "merged=true&" } else { "" };
         let mut head = hyper::Request::builder()
             .method(&self.method)
-            .uri(format!("{}{regions}timeout_ms={timeout_ms}", self.target))
+            .uri(format!("{}{regions}{merged}timeout_ms={timeout_ms}", self.target))
             .header(ACCEPT, self.accept)
             .header(LAYOUT, layout)
             .header("x-request-id", &self.name);

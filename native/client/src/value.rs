@@ -5,6 +5,7 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 use crate::api::CrdtType;
+use crate::error::Error;
 
 const JSON: &str = "application/json";
 
@@ -124,9 +125,16 @@ pub struct Found {
 }
 
 impl Found {
-    /// Returns the value, or the newest sibling; `None` if the key is absent.
-    #[must_use]
-    pub fn value(&self) -> Option<&Value> {
-        self.values.first()
+    /// Returns the only value; `None` if the key is absent.
+    ///
+    /// # Errors
+    /// [`crate::ErrorKind::Siblings`] if the key has several values. Merge all of [`Self::values`], because a write with
+    /// this context replaces them all.
+    pub fn value(&self) -> Result<Option<&Value>, Error> {
+        match &self.values[..] {
+            [] => Ok(None),
+            [value] => Ok(Some(value)),
+            values => Err(Error::siblings(values.len())),
+        }
     }
 }

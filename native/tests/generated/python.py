@@ -19,6 +19,10 @@ written = call("put_api_v1_data_key", KEY, body=models.PutRequest(value=["milk"]
 assert call("get_api_v1_data_key", KEY).value == ["milk"]
 call("put_api_v1_data_key", KEY, body=File(io.BytesIO(b"\0\xff")), x_quorate_context=written.context)
 assert call("get_api_v1_data_key", KEY).value_base64 == "AP8="
+call("put_api_v1_data_key", KEY, body=models.PutRequest(value=["tea"], context=written.context))
+merge = models.PutRequest(value=["both"], context=call("get_api_v1_data_key", KEY).context)
+assert call("put_api_v1_data_key", KEY, body=merge).error.code == "siblings"
+assert call("put_api_v1_data_key", KEY, body=merge, merged=True).value == ["both"]
 assert call("get_api_v1_data_key", "absent").error.code == "not_found"
 assert call("get_api_v1_keys", prefix="py/").keys == [KEY]
 assert call("get_api_v1_keys", prefix="py/", values=True).keys[0].key == KEY

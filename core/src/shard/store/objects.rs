@@ -289,6 +289,10 @@ impl<S: Storage> Context<S> {
         let context = (!set.is_plain_and_live(now)).then(|| self.encode_visible_context(key, &set, now, is_shown));
         let set = self.resolve_values(key, set, now);
         let context = context.unwrap_or_else(|| self.encode_context(key, &set, set.context()));
+        if set.value_count() > 1 && self.routing().rings.layout().cluster_version() >= ClusterVersion::KEPT_WRITES {
+            // A client that overlooks the other values would erase them with its next put.
+            return (set, ClientContext::of_siblings(&self.routing().secret, key, &context));
+        }
         (set, context)
     }
 

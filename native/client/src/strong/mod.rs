@@ -134,24 +134,34 @@ impl Strong {
         Ok(self.transaction(&delete).await?.results == [StepResult::Deleted(true)])
     }
 
-    /// Deletes all keys with a prefix, and returns their number. An empty prefix deletes every key.
+    /// Deletes all keys with a prefix, and returns their number.
     ///
     /// This is not atomic: keys are deleted in key order, in many transactions. Keys written concurrently may remain.
     ///
     /// # Errors
-    /// [`Error`]. Some keys may have been deleted; call it again to delete the rest.
+    /// [`Error`]. Some keys may have been deleted; call it again to delete the rest. An empty prefix is invalid: use
+    /// [`Self::delete_all`].
     pub async fn delete_prefix(&self, prefix: &str) -> Result<u64, Error> {
-        self.delete_prefix_with(prefix, |_| {}).await
+        self.delete_prefix_with(Some(prefix), |_| {}).await
     }
 
-    /// As [`Self::delete_prefix`], and reports the number so far after each request.
+    /// Deletes every strong key, and returns their number.
+    ///
+    /// # Errors
+    /// As [`Self::delete_prefix`].
+    pub async fn delete_all(&self) -> Result<u64, Error> {
+        self.delete_prefix_with(None, |_| {}).await
+    }
+
+    /// As [`Self::delete_prefix`], and reports the number so far after each request. `None` deletes every key.
     #[doc(hidden)]
-    pub async fn delete_prefix_with(&self, prefix: &str, mut progress: impl FnMut(u64)) -> Result<u64, Error> {
+    pub async fn delete_prefix_with(&self, prefix: Option<&str>, mut progress: impl FnMut(u64)) -> Result<u64, Error> {
         let (mut total, mut from) = (0, Some(String::new()));
         while let Some(key) = from {
-            let [prefix, key] = [prefix, &key].map(|text| encoded(text).to_string());
-            let request = Request::change_strong(Method::DELETE, format!("{ROOT}/keys?prefix={prefix}&from={key}&"));
-            let StrongDeletePrefixResponse { deleted, next } = parse(&self.0.execute(request, None).await?.body)?;
+            let request = |keys: &str| {
+                Request::change_strong(Method::DELETE, format!("{ROOT}/keys?{keys}&from={}&", encoded(&key)))
+            };
+            let StrongDeletePrefixResponse { deleted, next } = parse(&self.0.delete_page(prefix, request).await?.body)?;
             (total, from) = (total + deleted, next);
             progress(total);
         }

@@ -149,13 +149,13 @@ impl Step {
                     value,
                     value_base64,
                     content_type,
-                    ttl_s: ttl_s(*ttl),
+                    ttl_s: ttl_s(*ttl).map(Some),
                     ..empty
                 }
             }
             Self::Delete(key) => TransactionStep { delete: Some(key.clone()), ..empty },
             Self::Add { key, amount } => TransactionStep { add: Some(key.clone()), amount: Some(*amount), ..empty },
-            Self::Renew { key, ttl } => TransactionStep { renew: Some(key.clone()), ttl_s: ttl_s(*ttl), ..empty },
+            Self::Renew { key, ttl } => TransactionStep { renew: Some(key.clone()), ttl_s: Some(ttl_s(*ttl)), ..empty },
         }
     }
 
@@ -213,7 +213,7 @@ mod tests {
             transaction.body(),
             r#"{"if":[{"key":"a","exists":false},{"key":"b\"","value":1.50}],"#.to_owned()
                 + r#""then":[{"put":"a","value_base64":"AQI=","content_type":"application/octet-stream","ttl_s":2},"#
-                + r#"{"add":"n","amount":-1}],"else":[{"get":"a"},{"renew":"a"}]}"#
+                + r#"{"add":"n","amount":-1}],"else":[{"get":"a"},{"renew":"a","ttl_s":null}]}"#
         );
         let outcome = |json: &str| transaction.outcome(json.as_bytes()).expect("a response").results;
         assert_eq!(

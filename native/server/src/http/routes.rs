@@ -39,10 +39,15 @@ const REGIONS: Parameter =
     Parameter("regions", Kind::Text, "all: a strict quorum in every region; defaults to local, this node's region");
 const CONTEXT: Parameter =
     Parameter("X-Quorate-Context", Kind::Text, "causal context from a read; the write replaces the values it covers");
+const MERGED: Parameter = Parameter(
+    "merged",
+    Kind::Flag,
+    "true: the value merges the siblings that the context covers; a put that replaces several needs it",
+);
 const IDEMPOTENCY: Parameter = Parameter(
     "Idempotency-Key",
     Kind::Text,
-    "makes retries safe: writes with the same idempotency key are applied once",
+    "makes retries safe: equal writes with the same idempotency key are applied once",
 );
 
 const TTL: Parameter = Parameter("ttl_s", Kind::Whole, "TTL in seconds; by default the value never expires");
@@ -50,7 +55,7 @@ const TTL_UNIT: Parameter =
     Parameter("ttl_unit", Kind::Text, "ms: every ttl_s in the request is in milliseconds; defaults to s");
 
 const READ: &[Parameter] = &[R, PR, SLOPPY, REGIONS, TIMEOUT];
-const PUT: &[Parameter] = &[W, PW, SLOPPY, REGIONS, TIMEOUT, TTL, CONTEXT, IDEMPOTENCY];
+const PUT: &[Parameter] = &[W, PW, SLOPPY, REGIONS, TIMEOUT, TTL, MERGED, CONTEXT, IDEMPOTENCY];
 const CHANGE: &[Parameter] = &[
     W,
     PW,
@@ -64,7 +69,7 @@ const CHANGE: &[Parameter] = &[
         "a retry with the same key is not applied if its quorum saw the first attempt",
     ),
 ];
-const WRITE: &[Parameter] = &[W, PW, SLOPPY, REGIONS, TIMEOUT, CONTEXT, IDEMPOTENCY];
+const WRITE: &[Parameter] = &[W, PW, SLOPPY, REGIONS, TIMEOUT, MERGED, CONTEXT, IDEMPOTENCY];
 const DELETE_BY_KEY: &[Parameter] = &[
     Parameter("key", Kind::Text, "the key, unless it is in the body"),
     W,
@@ -72,6 +77,7 @@ const DELETE_BY_KEY: &[Parameter] = &[
     SLOPPY,
     REGIONS,
     TIMEOUT,
+    MERGED,
     CONTEXT,
     IDEMPOTENCY,
 ];
@@ -131,6 +137,7 @@ pub(crate) const ROUTES: &[Route] = &[
     reads(DATA, Access::Read, || get(single_key::get), "Read an eventual key.").eventual_read(READ),
     puts(DATA, Access::Write, || put(single_key::put), "Write an eventual key.")
         .eventual_write::<api::PutRequest<'_>>(PUT)
+        .takes_responses()
         .or_bytes(),
     posts(
         DATA,
@@ -140,7 +147,8 @@ pub(crate) const ROUTES: &[Route] = &[
     )
     .eventual_write::<api::ChangeRequest<'_>>(CHANGE),
     deletes(DATA, Access::Write, || delete(single_key::delete), "Delete an eventual key, if it exists.")
-        .eventual_write::<api::DeleteRequest>(WRITE),
+        .eventual_write::<api::DeleteRequest>(WRITE)
+        .takes_responses(),
     posts(
         "/api/v1/batch",
         Access::Read,
@@ -188,13 +196,16 @@ pub(crate) const ROUTES: &[Route] = &[
         .limited(OWN_KEYS)
         .returns::<api::LocalReplicaResponse>(),
     posts("/kv/set", Access::Write, || post(kv::set), "Write the eventual key given in the body.")
-        .eventual_write::<api::KvSetRequest<'_>>(PUT),
+        .eventual_write::<api::KvSetRequest<'_>>(PUT)
+        .takes_responses(),
     reads("/kv/get", Access::Read, || get(kv::get), "Read the eventual key given in the query.")
         .eventual_read(&[KEY, R, PR, SLOPPY, REGIONS, TIMEOUT]),
     posts("/kv/delete", Access::Write, || post(kv::delete), "Delete the eventual key given in the query or body.")
-        .eventual_write::<api::KvDeleteRequest>(DELETE_BY_KEY),
+        .eventual_write::<api::KvDeleteRequest>(DELETE_BY_KEY)
+        .takes_responses(),
     deletes("/kv/delete", Access::Write, || delete(kv::delete), "Delete the eventual key given in the query or body.")
-        .eventual_write::<api::KvDeleteRequest>(DELETE_BY_KEY),
+        .eventual_write::<api::KvDeleteRequest>(DELETE_BY_KEY)
+        .takes_responses(),
     reads("/kv/stats", Access::Read, || get(kv::stats), "Get this node's storage statistics.")
         .returns::<api::KvStatsResponse>(),
     reads(STRONG_DATA, Access::Read, || get(strong::get), "Read a strong key.")

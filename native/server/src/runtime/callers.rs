@@ -7,7 +7,6 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use quorate_core::causality::{self, ContextSecret, VersionVector};
 use quorate_core::change::CrdtType;
 use quorate_core::error::RequestError;
 use quorate_core::id::{Key, Token};
@@ -45,7 +44,17 @@ impl ReplyBudget {
     }
 
     pub(crate) fn is_spent(&self) -> bool {
-        self.left.load(Ordering::Relaxed) == 0
+        self.left() == 0
+    }
+
+    /// Returns the bytes that reads may still return.
+    pub(crate) fn left(&self) -> u64 {
+        self.left.load(Ordering::Relaxed)
+    }
+
+    /// Takes back the charges of the reads since [`Self::left`] returned `left`. Their replies were dropped.
+    pub(crate) fn refund_to(&self, left: u64) {
+        self.left.store(left, Ordering::Relaxed);
     }
 
     /// Charges the set or map that a change returns. Returns false if it must be omitted.
@@ -117,26 +126,22 @@ pub(super) struct Callers {
 struct Batch {
     begun: Time,
     replies: Vec<Option<TimedReply>>,
-    /// The key of each write; `None` for a read.
-    written: Vec<Option<Key>>,
-    /// `None` until the node has joined a cluster.
-    secret: Option<ContextSecret>,
+    /// True for each request that is a read.
+    is_read: Vec<bool>,
     budget: ReplyBudget,
     missing: usize,
     caller: oneshot::Sender<Vec<TimedReply>>,
 }
 
 impl Batch {
-    /// Charges a reply. If the value of a change is omitted, its context must not cover that value.
+    /// Charges a reply, and omits the value of a change that is beyond the budget.
     fn admit(&self, index: usize, reply: &mut Reply) {
-        if let (Some(key), Ok(success)) = (&self.written[index], &mut *reply)
+        if let Ok(success) = reply
             && !self.budget.admit_changed(success)
         {
-            let empty = |secret| causality::encode(secret, key, &VersionVector::new());
             success.set = take(&mut success.set).without_bytes();
-            success.context = self.secret.as_ref().map(empty).unwrap_or_default();
         }
-        self.budget.admit(reply, self.written[index].is_none());
+        self.budget.admit(reply, self.is_read[index]);
     }
 }
 
@@ -173,14 +178,13 @@ impl Callers {
         now: Time,
         requests: &[Request],
         budget: ReplyBudget,
-        secret: Option<ContextSecret>,
         caller: oneshot::Sender<Vec<TimedReply>>,
     ) -> impl Iterator<Item = Token> + use<> {
         let (first, count) = (self.next, requests.len());
         self.next += u64::try_from(count).expect("a batch is short");
         let replies = (0..count).map(|_| None).collect();
-        let written = requests.iter().map(|one| (one.operation != Operation::Get).then(|| one.key.clone())).collect();
-        self.batches.insert(first, Batch { begun: now, replies, written, secret, budget, missing: count, caller });
+        let is_read = requests.iter().map(|one| one.operation == Operation::Get).collect();
+        self.batches.insert(first, Batch { begun: now, replies, is_read, budget, missing: count, caller });
         (first..self.next).map(Token)
     }
 
@@ -251,7 +255,7 @@ mod tests {
         let (caller, mut together) = oneshot::channel();
         let requests = ["a", "b"].map(|key| Request::get(Key::new(key).expect("valid")));
         let budget = ReplyBudget::new(1, Account::new(Memory::new(Shares::of(0, false))));
-        let tokens: Vec<Token> = callers.add_batch(Time::ZERO, &requests, budget, None, caller).collect();
+        let tokens: Vec<Token> = callers.add_batch(Time::ZERO, &requests, budget, caller).collect();
         let later = Time::ZERO + Duration::from_secs(1);
         callers.record_reply(later, tokens[1], reply("b"));
         callers.record_reply(later, single, reply("alone"));

@@ -187,8 +187,7 @@ impl Machine for ShardMachine {
                 self.request(now, token, request, regions)
             }
             ShardInput::Batch { requests, regions, budget, replies, recording } => {
-                let secret = self.shard.routing().map(|routing| routing.secret.clone());
-                let tokens = self.callers.add_batch(now, &requests, budget.clone(), secret, replies);
+                let tokens = self.callers.add_batch(now, &requests, budget.clone(), replies);
                 let mut due = Due::default();
                 for (token, mut request) in tokens.zip(requests) {
                     self.spans.add_eventual(&mut request, recording.as_ref());

@@ -6,7 +6,8 @@ use std::time::Duration;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use quorate_api::{
-    BatchOperation, StrongStatusResponse, TransactionRequest, TransactionStep, UpgradeResponse, encoded,
+    BatchOperation, StrongStatusResponse, TransactionRequest, TransactionStep, UpgradeResponse, covers_siblings,
+    encoded,
 };
 use quorate_client::raw::{Request, TRY_MAX, context_of};
 use quorate_client::transport::Response;
@@ -120,8 +121,12 @@ pub(super) async fn put_exactly(
 ) -> Result<(), Error> {
     let operation = |value: &Expiring| {
         let TransactionStep { put, value_base64, content_type, ttl_s, .. } = put_step(key, value);
+        let ttl_s = ttl_s.flatten();
+        // The caller has compared all the siblings that it replaces.
+        let merged = context.is_some_and(|context| covers_siblings(context.as_str())).then_some(true);
         let context = context.map(|context| context.as_str().into());
-        let operation = BatchOperation { put, value_base64, content_type, ttl_s, context, ..BatchOperation::default() };
+        let operation =
+            BatchOperation { put, value_base64, content_type, ttl_s, context, merged, ..BatchOperation::default() };
         serde_json::to_string(&operation).expect("plain data")
     };
     if values.len() > 1 {
@@ -148,7 +153,7 @@ pub(super) fn put_step(key: &Key, (value, ttl_s): &Expiring) -> TransactionStep<
         put: Some(key.to_string()),
         value_base64,
         content_type,
-        ttl_s: *ttl_s,
+        ttl_s: ttl_s.map(Some),
         ..TransactionStep::default()
     }
 }

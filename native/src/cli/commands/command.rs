@@ -22,6 +22,7 @@ use super::health::{self, HealthArguments};
 use super::keys::parse_quorum;
 use super::ownership::{self, OwnershipCommand};
 use super::record::{self, RecordArguments};
+use super::selection::Selection;
 use super::strong_keys::{self, StrongCommand};
 use super::upgrade::{self, UpgradeCommand};
 use super::{keys, list, status};
@@ -81,22 +82,19 @@ pub(crate) enum ClientCommand {
     /// Delete a key. Succeeds even if the key does not exist.
     Delete {
         /// The key
-        #[arg(required_unless_present = "prefix")]
+        #[arg(required_unless_present = "many", conflicts_with = "many")]
         key: Option<String>,
-        /// Delete all eventual keys with this prefix instead of one key; an empty prefix matches all
-        #[arg(long, value_name = "P", conflicts_with_all = ["key", "context", "w", "all_regions"])]
-        prefix: Option<String>,
-        /// With --prefix: do not ask for confirmation
-        #[arg(long, requires = "prefix")]
-        yes: bool,
+        /// The keys, instead of one.
+        #[command(flatten)]
+        many: Selection,
         /// Causal context from a read: delete exactly the values that it returned
-        #[arg(long, value_name = "TOKEN")]
+        #[arg(long, value_name = "TOKEN", conflicts_with = "many")]
         context: Option<String>,
         /// Write quorum: the number of replicas that must store the delete durably, or all [default: the cluster's]
-        #[arg(long, value_name = "W", value_parser = parse_quorum)]
+        #[arg(long, value_name = "W", value_parser = parse_quorum, conflicts_with = "many")]
         w: Option<Quorum>,
         /// Require a strict quorum in every region, not only in the node's own
-        #[arg(long)]
+        #[arg(long, conflicts_with = "many")]
         all_regions: bool,
         /// Connection options.
         #[command(flatten)]
@@ -235,12 +233,10 @@ pub(crate) async fn run(command: ClientCommand, out: &mut impl io::Write) -> Res
         ClientCommand::Restore { file, replace, keep_revision, client } => {
             backup::restore(&client, &file, replace, keep_revision, out).await?;
         }
-        ClientCommand::Delete { prefix: Some(prefix), yes, client, .. } => {
-            list::delete(&client, &prefix, yes, out).await?;
-        }
-        ClientCommand::Delete { key, context, w, all_regions, client, .. } => {
+        ClientCommand::Delete { key: None, many, client, .. } => list::delete(&client, &many, out).await?,
+        ClientCommand::Delete { key: Some(key), context, w, all_regions, client, .. } => {
             let options = WriteOptions { context: context.map(Into::into), w, ..WriteOptions::default() };
-            keys::write(&client.in_regions(all_regions), &key.unwrap_or_default(), None, None, options, out).await?;
+            keys::write(&client.in_regions(all_regions), &key, None, None, options, out).await?;
         }
         ClientCommand::Health(arguments) => health::run(&arguments, out).await?,
         ClientCommand::Status { client } => status::run(&client, out).await?,

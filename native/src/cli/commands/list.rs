@@ -8,7 +8,7 @@ use serde_json::json;
 use tokio::time::timeout;
 
 use super::keys::line;
-use super::ownership::confirm;
+use super::selection::Selection;
 use crate::cli::console;
 use crate::cli::remote::arguments::ClientArguments;
 use crate::cli::remote::error::ClientError;
@@ -41,12 +41,10 @@ pub(super) async fn keys(
 /// Deletes the keys with a prefix, and shows the progress.
 pub(super) async fn delete(
     client: &ClientArguments,
-    prefix: &str,
-    yes: bool,
+    selection: &Selection,
     out: &mut impl io::Write,
 ) -> Result<(), ClientError> {
-    let which = if prefix.is_empty() { "of the cluster".into() } else { format!("with the prefix {prefix:?}") };
-    confirm(yes, out, &format!("Delete all keys {which} at {}?", client.endpoints_text()))?;
+    let prefix = selection.confirmed(&format!("keys at {}", client.endpoints_text()), out)?;
     let cluster = client.connect().await?;
     let (mut deleted, mut after, progress) = (0, None::<String>, Progress::start());
     let result = loop {
@@ -66,8 +64,13 @@ pub(super) async fn delete(
         ));
     }
     result?;
-    if let Ok(Some(Ok(_))) = timeout(STRONG_CHECK_TIMEOUT, cluster.strong().list(prefix).next_text()).await {
-        console::note("strong keys with this prefix remain: `quorate strong delete --prefix` deletes them");
+    if let Ok(Some(Ok(_))) =
+        timeout(STRONG_CHECK_TIMEOUT, cluster.strong().list(prefix.unwrap_or_default()).next_text()).await
+    {
+        console::note(match prefix {
+            Some(_) => "strong keys with this prefix remain: `quorate strong delete --prefix` deletes them",
+            None => "strong keys remain: `quorate strong delete --all` deletes them",
+        });
     }
     if client.json {
         return print_json(json!({ "deleted": deleted }).to_string().as_bytes(), out);

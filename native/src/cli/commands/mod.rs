@@ -13,6 +13,7 @@ pub(crate) mod lock;
 mod ownership;
 pub(crate) mod page;
 mod record;
+mod selection;
 mod status;
 mod strong_keys;
 mod upgrade;

@@ -13,11 +13,12 @@ use quorate_client::strong::{Condition, Entry, Event, KeyEvent, Outcome, Step, S
 use quorate_client::transport::Call;
 use quorate_core::id::NodeId;
 use quorate_server::config::DurationSetting;
+use serde_json::json;
 use serde_json::value::RawValue;
-use serde_json::{Value, json};
 
 use super::keys;
 use super::ownership::{ChangeMode, confirm, post};
+use super::selection::Selection;
 use crate::cli::console;
 use crate::cli::remote::arguments::ClientArguments;
 use crate::cli::remote::error::ClientError;
@@ -68,16 +69,13 @@ pub(crate) enum StrongCommand {
     /// Delete a strong key. Succeeds even if the key does not exist.
     Delete {
         /// The key
-        #[arg(required_unless_present = "prefix")]
+        #[arg(required_unless_present = "many", conflicts_with = "many")]
         key: Option<String>,
-        /// Delete all keys with this prefix instead of one key, not atomically; an empty prefix matches all
-        #[arg(long, value_name = "P", conflicts_with_all = ["key", "if_revision"])]
-        prefix: Option<String>,
-        /// With --prefix: do not ask for confirmation
-        #[arg(long, requires = "prefix")]
-        yes: bool,
+        /// The keys, instead of one.
+        #[command(flatten)]
+        many: Selection,
         /// Delete only if the key was last modified at this revision
-        #[arg(long, value_name = "REVISION")]
+        #[arg(long, value_name = "REVISION", conflicts_with = "many")]
         if_revision: Option<u64>,
         /// Connection options.
         #[command(flatten)]
@@ -184,9 +182,8 @@ pub(super) async fn run(command: StrongCommand, out: &mut impl io::Write) -> Res
             let put = Step::Put { key: key.clone(), value, ttl: ttl.map(|DurationSetting(ttl)| ttl) };
             change(&client, &key, put, expected.condition(&key), out).await
         }
-        StrongCommand::Delete { prefix: Some(prefix), yes, client, .. } => delete_all(&client, &prefix, yes, out).await,
-        StrongCommand::Delete { key, if_revision, client, .. } => {
-            let key = key.unwrap_or_default();
+        StrongCommand::Delete { key: None, many, client, .. } => delete_all(&client, &many, out).await,
+        StrongCommand::Delete { key: Some(key), if_revision, client, .. } => {
             let condition = if_revision.map(|revision| Condition::Revision(key.clone(), revision));
             change(&client, &key, Step::Delete(key.clone()), condition, out).await
         }
@@ -204,12 +201,10 @@ pub(super) async fn run(command: StrongCommand, out: &mut impl io::Write) -> Res
 /// Deletes the keys with a prefix, after confirmation.
 async fn delete_all(
     client: &ClientArguments,
-    prefix: &str,
-    yes: bool,
+    selection: &Selection,
     out: &mut impl io::Write,
 ) -> Result<(), ClientError> {
-    let which = if prefix.is_empty() { "of the cluster".into() } else { format!("with the prefix {prefix:?}") };
-    confirm(yes, out, &format!("Delete all strong keys {which}?"))?;
+    let prefix = selection.confirmed("strong keys", out)?;
     let (strong, progress, mut so_far) = (client.connect().await?.strong(), Progress::start(), 0);
     let report = |keys| {
         so_far = keys;
@@ -358,11 +353,6 @@ fn read(argument: String) -> Result<String, ClientError> {
 
 /// Runs a transaction. A false condition is a failure, unless `else` handles it.
 async fn transact(client: &ClientArguments, json: String, out: &mut impl io::Write) -> Result<(), ClientError> {
-    if renews_without_ttl(&json) {
-        console::note(
-            "quorate: warning: \"renew\" without \"ttl_s\" removes the key's TTL; write \"ttl_s\": null if that is intended",
-        );
-    }
     let response = client.connect().await?.strong().transact(json).await?;
     let is_rejected = serde_json::from_slice::<TransactionResponse<&RawValue>>(&response.body)
         .is_ok_and(|outcome| !outcome.succeeded && outcome.results.is_empty());
@@ -372,12 +362,6 @@ async fn transact(client: &ClientArguments, json: String, out: &mut impl io::Wri
         return Err(ClientError::Refused { code: "precondition_failed".into(), message });
     }
     Ok(())
-}
-
-fn renews_without_ttl(json: &str) -> bool {
-    let body: Value = serde_json::from_str(json).unwrap_or_default();
-    let mut steps = ["then", "else"].into_iter().filter_map(|branch| body[branch].as_array()).flatten();
-    steps.any(|step| step["renew"].is_string() && step.get("ttl_s").is_none())
 }
 
 fn outcome_text(outcome: &TransactionResponse<Box<RawValue>>) -> String {

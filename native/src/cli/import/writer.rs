@@ -181,7 +181,7 @@ impl Sender {
             put: Some(entry.key.stored.clone()),
             value_base64: Some(STANDARD.encode(&entry.value.bytes)),
             content_type: Some(entry.value.content_type.clone()),
-            ttl_s: entry.ttl(self.unit),
+            ttl_s: entry.ttl(self.unit).map(Some),
             ..TransactionStep::default()
         };
         let transaction = TransactionRequest { then: batch.iter().map(put).collect(), ..TransactionRequest::default() };

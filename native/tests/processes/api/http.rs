@@ -264,7 +264,7 @@ fn too_many_siblings_are_rejected_logged_and_merged() {
     rejected(&raw, 409, "siblings");
     let head = node.request("HEAD", "/api/v1/data/key", &[], b"");
     assert_eq!((head.status, head.header("x-quorate-context")), (200, body["context"].as_str()));
-    assert_eq!(node.put("key", &json!({ "value": "all", "context": body["context"] })).status, 200);
+    assert_eq!(node.put("key?merged=true", &json!({ "value": "all", "context": body["context"] })).status, 200);
     assert!(node.read("key").json()["siblings"].is_null());
 }
 

@@ -36,7 +36,7 @@ async fn values_round_trip_in_every_form() {
     let client = Client::connect(cluster.addresses()).await.expect("connects");
 
     let absent = client.get("a/b c").await.expect("no error");
-    assert_eq!(absent.value(), None);
+    assert_eq!(absent.value().expect("no siblings"), None);
     client.put("a/b c", "left").await.expect("written");
     let seen = WriteOptions { context: Some(absent.context), ..WriteOptions::default() };
     client.put_with("a/b c", "right", seen).await.expect("written");
@@ -45,14 +45,14 @@ async fn values_round_trip_in_every_form() {
     let merge = WriteOptions { context: Some(both.context), w: Some(Quorum::All), ..WriteOptions::default() };
     client.put_with("a/b c", json!(["left", "right"]), merge).await.expect("written");
     let merged = client.get_with("a/b c", ReadOptions { r: Some(Quorum::Count(1)), ..ReadOptions::default() }).await;
-    assert_eq!(merged.expect("read").value(), Some(&json!(["left", "right"]).into()));
+    assert_eq!(merged.expect("read").value().expect("no siblings"), Some(&json!(["left", "right"]).into()));
 
     let image = Value { content_type: "image/png".into(), bytes: vec![0_u8, 255, 10].into() };
     client.put("image", image.clone()).await.expect("written");
-    assert_eq!(client.get("image").await.expect("read").value(), Some(&image));
+    assert_eq!(client.get("image").await.expect("read").value().expect("no siblings"), Some(&image));
     client.delete("image").await.expect("deleted");
     client.delete("image").await.expect("deleting an absent key succeeds");
-    assert_eq!(client.get("image").await.expect("no error").value(), None);
+    assert_eq!(client.get("image").await.expect("no error").value().expect("no siblings"), None);
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -165,7 +165,7 @@ async fn many_keys_are_written_read_and_deleted_each_with_its_own_outcome() {
     let found = client.get_many(entries.iter().map(|(key, ..)| key)).await;
     for (((key, value, is_good), written), found) in entries.iter().zip(&written).zip(&found) {
         assert_eq!(written.is_ok(), *is_good, "{key}: {written:?}");
-        let found = found.as_ref().ok().and_then(Found::value);
+        let found = found.as_ref().ok().and_then(|found| found.value().ok()?);
         assert_eq!(found, Some(value).filter(|_| *is_good), "{key}");
     }
 
@@ -180,7 +180,7 @@ async fn many_keys_are_written_read_and_deleted_each_with_its_own_outcome() {
     }
     assert!(client.delete_many(entries[..4].iter().map(|(key, ..)| key)).await.iter().all(Result::is_ok));
     for found in client.get_many(entries[..4].iter().map(|(key, ..)| key)).await {
-        assert_eq!(found.expect("no error").value(), None);
+        assert_eq!(found.expect("no error").value().expect("no siblings"), None);
     }
 }
 

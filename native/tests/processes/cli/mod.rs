@@ -2,6 +2,7 @@
 
 pub(super) mod bench;
 pub(super) mod commands;
+pub(super) mod delete_all;
 pub(super) mod demo;
 #[cfg(target_os = "linux")]
 pub(super) mod lock;

@@ -42,7 +42,7 @@ fn exit_codes_and_warnings_report_the_result() {
         (&["strong", "transaction", &plain], 1, "precondition_failed"),
         (&["strong", "transaction", &empty_else, "--json"], 1, "precondition_failed"),
         (&["strong", "transaction", &with_else], 0, ""),
-        (&["strong", "transaction", r#"{"then": [{"renew": "k"}]}"#], 0, "removes the key's TTL"),
+        (&["strong", "transaction", r#"{"then": [{"renew": "k"}]}"#], 1, "needs \"ttl_s\""),
         (&["strong", "transaction", r#"{"then": [{"renew": "k", "ttl_s": null}]}"#], 0, ""),
         (&["strong", "put", "new", "1", "--if-revision", "0"], 0, ""),
         (&["strong", "put", "new", "2", "--if-revision", "0"], 1, "precondition_failed"),

@@ -90,7 +90,7 @@ fn concurrent_writes_conflict_and_a_write_with_their_context_resolves_it() {
     assert_eq!((raw.status, raw.code().as_str()), (409, "siblings"));
     assert_eq!(raw.json()["error"]["siblings"].as_array().map(Vec::len), Some(2));
     let both = three.read("key").context();
-    assert_eq!(three.put("key", &json!({ "value": "both", "context": both })).status, 200);
+    assert_eq!(three.put("key", &json!({ "value": "both", "context": both, "merged": true })).status, 200);
     for node in &cluster.nodes {
         assert_eq!(values(node, "key"), [json!("both")]);
         assert!(conflicts(node).is_empty());

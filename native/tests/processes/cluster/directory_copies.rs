@@ -104,7 +104,7 @@ fn a_copy_of_a_running_node_cannot_be_forced_and_does_not_take_over() {
     wait_until("the copy listens", || copy.try_get("/health").is_some());
     wait_until("it finds its original", || copy.get("/ready").message().contains("quorate fork"));
     assert_refused();
-    copy.cli(&["delete", "--prefix", "", "--yes"]).expect_err("the copy serves nothing");
+    copy.cli(&["delete", "--all", "--yes"]).expect_err("the copy serves nothing");
     cluster.nodes[2].terminate();
     cluster.restart(2);
     cluster.nodes.iter_mut().for_each(Node::kill);

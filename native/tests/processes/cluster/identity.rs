@@ -60,7 +60,7 @@ async fn commands_ignore_addresses_that_lead_elsewhere() {
             ("lock job -- /bin/echo held", "held"),
             ("backup -", r#""keys":1,"strong_keys":1"#),
             ("bench --direct --keys 4 --connections 2 --for 50ms", ""),
-            ("delete --prefix= --yes", "5 keys deleted"),
+            ("delete --all --yes", "5 keys deleted"),
         ] {
             let environment = [("QUORATE_ENDPOINT", &*endpoints), ("QUORATE_TOKEN", "sesame-sesame-sesame")];
             let output = into_result(run(quorate(&[]).args(line.split(' ')).envs(environment))).expect(line);

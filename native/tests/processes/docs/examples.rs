@@ -76,7 +76,7 @@ async fn names(client: quorate::Client) -> Result<(), quorate::client::Error> {
     client.expire("cart", Duration::from_secs(1)).await?;
     client.persist("cart").await?;
     match client.in_all_regions().get("cart").await {
-        Ok(found) => drop((found.value(), &found.values, &found.context)),
+        Ok(found) => drop((found.value()?, &found.values, &found.context)),
         Err(error) => drop((error.may_appear(), error.kind() == ErrorKind::WrongCluster)),
     }
     let event = client.follow("user:", None).next().await;
@@ -85,6 +85,7 @@ async fn names(client: quorate::Client) -> Result<(), quorate::client::Error> {
     let attempt = strong.put_if("color", "green", Expected::Revision(1)).await?;
     let _ = matches!(attempt, Attempt::Written { .. } | Attempt::Refused { .. });
     strong.delete_prefix("jobs/").await?;
+    strong.delete_all().await?;
     let event = strong.watch("jobs/", None).await?.next_event().await?;
     let _ = matches!(event.keys[0], KeyEvent::Put(_) | KeyEvent::Deleted(_) | KeyEvent::Expired(_));
     Ok(())

@@ -107,7 +107,7 @@ fn a_list_with_values_includes_types_siblings_and_contexts() {
     assert_eq!(values("bytes"), json!([{ "value_base64": "AP8=", "content_type": "image/png" }]));
     assert_eq!(values("both"), json!([{ "value": "right" }, { "value": "left" }]));
     let both = found.iter().find(|found| found["key"] == "both").expect("it is listed");
-    assert_eq!(node.put("both", &json!({ "value": "one", "context": both["context"] })).status, 200);
+    assert_eq!(node.put("both?merged=true", &json!({ "value": "one", "context": both["context"] })).status, 200);
     assert_eq!(node.read("both").json()["value"], "one");
     assert!(node.read("both").json().get("siblings").is_none());
 }

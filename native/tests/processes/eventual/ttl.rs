@@ -69,7 +69,7 @@ async fn the_client_library_writes_with_a_ttl() {
     let client = Client::connect(cluster.addresses()).await.expect("connects");
     let options = WriteOptions::default();
     client.put_for("k", "x", Duration::from_millis(900), options).await.expect("the TTL is rounded up to a second");
-    assert!(client.get("k").await.expect("read").value().is_some());
+    assert!(client.get("k").await.expect("read").value().expect("no siblings").is_some());
     wait_until_expired(&cluster.nodes, "k");
-    assert!(client.get("k").await.expect("read").value().is_none());
+    assert!(client.get("k").await.expect("read").value().expect("no siblings").is_none());
 }

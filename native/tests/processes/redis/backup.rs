@@ -24,8 +24,8 @@ fn values_that_grew_beyond_the_value_size_limit_are_restored() {
         assert_eq!(response.status, 200, "{}", response.message());
     }
     node.cli(&["backup", &path]).expect("saved");
-    node.cli(&["delete", "--prefix", "", "--yes"]).expect("deleted");
-    node.cli(&["strong", "delete", "--prefix", "", "--yes"]).expect("deleted");
+    node.cli(&["delete", "--all", "--yes"]).expect("deleted");
+    node.cli(&["strong", "delete", "--all", "--yes"]).expect("deleted");
     for expected in [r#""written":9"#, r#""same":9"#] {
         let counts = node.cli(&["restore", &path, "--json"]).expect("restored");
         assert!(counts.contains(expected), "{counts}");

@@ -26,7 +26,7 @@ fn only_keys_with_the_prefix_are_deleted_and_only_with_permission() {
         assert_eq!(send(&node, ADMIN, "POST", "transaction", &json!({ "then": puts }).to_string()).0, 200);
     }
     for (token, query, status) in
-        [(ADMIN, "", 400), (READER, "prefix=shop/", 403), (SHOP, "prefix=shop", 403), (SHOP, "prefix=", 403)]
+        [(ADMIN, "", 400), (READER, "prefix=shop/", 403), (SHOP, "prefix=shop", 403), (SHOP, "all=true", 403)]
     {
         assert_eq!(send(&node, token, "DELETE", &format!("keys?{query}"), "").0, status, "{token} {query}");
     }
@@ -39,7 +39,7 @@ fn only_keys_with_the_prefix_are_deleted_and_only_with_permission() {
     };
     assert_eq!(delete(SHOP, &["--prefix", "shop/"]), "", "nothing is deleted without confirmation");
     assert_eq!(delete(SHOP, &["--prefix", "shop/", "--yes"]), "299 strong keys deleted\n");
-    assert_eq!(delete(ADMIN, &["--prefix", "", "--yes"]), "2 strong keys deleted\n");
+    assert_eq!(delete(ADMIN, &["--all", "--yes"]), "2 strong keys deleted\n");
 }
 
 #[tokio::test]

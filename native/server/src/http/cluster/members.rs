@@ -101,6 +101,9 @@ pub(crate) async fn change(State(app): State<Arc<App>>, request: Request) -> Res
         app.read_json(request, BODY_BYTES_MAX).await?;
     let address = http_address.or(address);
     match action {
+        Action::Add | Action::Remove if new_node_id.is_some() => {
+            Err(ApiError::invalid("\"new_node_id\" belongs to the action \"replace\"; nothing was changed"))
+        }
         Action::Add => add(&app, node_id, address).await,
         Action::Remove => remove(&app, named(node_id, "the node to remove")?).await,
         Action::Replace => replace(&app, named(node_id, "the node to replace")?, new_node_id, address).await,

@@ -229,9 +229,22 @@ impl ApiError {
     pub(crate) fn siblings(siblings: &[Sibling<'_>]) -> Self {
         let count = siblings.len();
         let message = format!(
-            "the key has {count} values: to resolve them, read it as JSON and write one value with that context"
+            "the key has {count} values: to resolve them, read it as JSON, and put one value with that context and ?merged=true"
         );
         Self::new(Failure::Siblings, message).with(|body| body.siblings = Some(raw(&siblings)))
+    }
+
+    /// A put would replace several values, and does not say that it has merged them. The error has no context, which
+    /// a client might use without having merged anything.
+    pub(crate) fn unmerged() -> Self {
+        let message = "the context is from a read that returned several values, and nothing was changed: merge all its \
+                       \"siblings\" into one value, and send that with ?merged=true, or with \"merged\": true in a batch";
+        Self::new(Failure::Siblings, message)
+    }
+
+    /// An operation of a batch was not executed.
+    pub(crate) fn skipped(reason: &str) -> Self {
+        Self::new(Failure::Skipped, format!("the operation was not executed, because {reason}")).retryable(true)
     }
 
     /// The request risks data loss, which the client has not acknowledged.

@@ -1,4 +1,4 @@
-//! Parses query parameters. Most routes ignore unknown ones, as is usual for HTTP servers.
+//! Parses query parameters.
 
 use std::time::Duration;
 
@@ -127,6 +127,20 @@ impl Query {
                 Err(ApiError::invalid(format!("timeout_ms must be 1 to {}", max.as_millis())))
             }
             timeout => Ok(timeout),
+        }
+    }
+
+    /// Returns the prefix of the keys to delete. An empty one needs `all=true`, because an unset variable is empty too.
+    pub(crate) fn prefix_to_delete(&self) -> Result<&str, ApiError> {
+        let prefix = self.get("prefix").unwrap_or_default();
+        match (prefix, self.flag("all")?) {
+            ("", None | Some(false)) => Err(ApiError::invalid(
+                "the parameter prefix is missing or empty, and nothing was deleted: to delete every key, send all=true",
+            )),
+            (_, Some(true)) if !prefix.is_empty() => {
+                Err(ApiError::invalid("prefix and all=true cannot be combined: send only one"))
+            }
+            _ => Ok(prefix),
         }
     }
 

@@ -145,19 +145,21 @@ pub(crate) fn siblings<'a>(success: &'a Success) -> Vec<Sibling<'a>> {
 /// The result of reading or writing a key: a JSON document, and the context that it contains.
 pub(crate) struct Document<'a> {
     pub(crate) text: Vec<u8>,
-    pub(crate) context: &'a str,
+    pub(crate) context: Option<&'a str>,
 }
 
 impl<'a> Document<'a> {
     /// Serialises `content`, which contains a value of `value_bytes`.
-    pub(crate) fn new(content: &impl Serialize, context: &'a str, value_bytes: usize) -> Self {
+    pub(crate) fn new(content: &impl Serialize, context: Option<&'a str>, value_bytes: usize) -> Self {
         Self { text: json_text(content, value_bytes), context }
     }
 
     /// Converts the document into the response to a single-key request.
     pub(crate) fn into_response(self) -> Response {
         let mut response = json_response(self.text);
-        insert_context(response.headers_mut(), self.context);
+        if let Some(context) = self.context {
+            insert_context(response.headers_mut(), context);
+        }
         response
     }
 }
@@ -182,7 +184,7 @@ pub(crate) fn found<'a>(key: &Key, success: &'a Success, vector_clock: &Clocks, 
         siblings: if success.set.value_count() > 1 { siblings(success) } else { Vec::new() },
     };
     let response = Flagged::new(response, key, &success.set);
-    Document::new(&response, &success.context, newest.value.value().map_or(0, |value| value.bytes.len()))
+    Document::new(&response, Some(&success.context), newest.value.value().map_or(0, |value| value.bytes.len()))
 }
 
 /// Formats the fields that the responses to all writes have.
@@ -203,7 +205,7 @@ pub(crate) fn written<'a>(
         replication_nodes: success.replicas.iter().map(NodeId::as_str).collect(),
         replication_result: replication_result(&success.answers, true, |node| node.as_str().into()),
         vector_clock: clocks.into(),
-        context: &success.context,
+        context: Some(&success.context),
         event_count,
         layout_version: success.layout_version,
     }

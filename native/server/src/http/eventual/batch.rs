@@ -2,6 +2,7 @@
 
 use std::borrow::Cow;
 use std::sync::Arc;
+use std::time::Duration;
 
 use axum::extract::{Request, State};
 use axum::response::Response;
@@ -14,8 +15,9 @@ use quorate_core::id::{Key, RequestKey};
 use quorate_core::shard::{Operation, Request as CoreRequest, Success};
 use quorate_core::value::Value;
 
-use super::crdt;
+use super::batch_order::{Executed, Skipped};
 use super::single_key::{self, PutValue, RequestOptions};
+use super::{crdt, idempotency};
 use crate::http::App;
 use crate::http::common::error::ApiError;
 use crate::http::common::json_body::{Form, parse};
@@ -23,10 +25,11 @@ use crate::http::common::query::Query;
 use crate::http::common::response::{self, Document};
 use crate::http::middleware::access::check_key;
 use crate::http::middleware::{audit, layout_version};
+use crate::http::spec::error_codes::Failure;
 use crate::http::spec::route::Access;
 use crate::limits::{BATCH_OPERATIONS_MAX, BATCH_OVERHEAD_BYTES, BATCH_RESPONSE_BYTES_MAX};
-use crate::memory::{Account, Exhausted};
-use crate::runtime::{Regions, ReplyBudget, TimedReply};
+use crate::memory::Account;
+use crate::runtime::Regions;
 
 /// The memory of an operation without its value: its request, its reply and its part of the response.
 const OPERATION_BYTES: usize = 2 * 1_024;
@@ -50,12 +53,14 @@ fn core_request(operation: BatchOperation<'_>, name: Option<RequestKey>) -> Resu
         value_base64,
         content_type,
         context,
+        merged,
         ttl_s,
         idempotency_key,
     } = operation;
     let is_bare = value.is_none() && value_base64.is_none() && content_type.is_none() && ttl_s.is_none();
     let own_name = idempotency_key.map(|name| single_key::hash_idempotency_key(name.as_bytes())).transpose()?;
     let name = own_name.or(name);
+    let is_merged = merged.unwrap_or(false);
     match (&get, &put, &post, &delete, change) {
         (Some(key), None, None, None, None) if is_bare && context.is_none() && own_name.is_none() => {
             Ok(CoreRequest::get(Key::new(key)?))
@@ -64,13 +69,13 @@ fn core_request(operation: BatchOperation<'_>, name: Option<RequestKey>) -> Resu
             let key = Key::new(key)?;
             let value = single_key::value_in_fields(value, value_base64.as_deref(), content_type.as_deref())?;
             let value = value.ok_or_else(|| ApiError::invalid(format!("a put needs {}", single_key::VALUE_FIELDS)))?;
-            Ok(CoreRequest { ttl_s, ..single_key::write_request(key, Some(value), context, name)? })
+            Ok(CoreRequest { ttl_s, ..single_key::write_request(key, Some(value), context, is_merged, name)? })
         }
         (None, None, Some(key), None, Some(change)) if is_bare && context.is_none() => {
             crdt::change_request(Key::new(key)?, change, name)
         }
         (None, None, None, Some(key), None) if is_bare => {
-            single_key::write_request(Key::new(key)?, None, context, name)
+            single_key::write_request(Key::new(key)?, None, context, is_merged, name)
         }
         _ => Err(ApiError::invalid(
             "an operation must be {\"get\": KEY}, {\"put\": KEY, \"value\": ANY JSON}, {\"post\": KEY, \
@@ -80,7 +85,7 @@ fn core_request(operation: BatchOperation<'_>, name: Option<RequestKey>) -> Resu
     }
 }
 
-/// Executes the operations of a batch concurrently.
+/// Executes the operations of a batch.
 pub(crate) async fn execute(State(app): State<Arc<App>>, request: Request) -> Result<Response, ApiError> {
     let (parts, body) = request.into_parts();
     let query = Query::of(&parts.uri)?;
@@ -88,6 +93,8 @@ pub(crate) async fn execute(State(app): State<Arc<App>>, request: Request) -> Re
     let (read, write) =
         (RequestOptions::of_read(&query, replication_factor)?, RequestOptions::of_write(&query, replication_factor)?);
     let (name, unit) = (single_key::idempotency_key(&parts.headers)?, query.ttl_unit()?);
+    let timeout = query.bounded_timeout()?.unwrap_or(app.settings.core.request_timeout);
+    let cluster_version = app.runtime.replication.cluster_version();
     let bytes_max = app.settings.core.value_bytes_max.div_ceil(3) * 4 + BATCH_OVERHEAD_BYTES;
     let body = app.read_whole_body(&parts, body, bytes_max).await;
     let body = body.map_err(|error| error.of_batch(bytes_max))?;
@@ -97,6 +104,7 @@ pub(crate) async fn execute(State(app): State<Arc<App>>, request: Request) -> Re
     let plan = |(place, operation): (u128, BatchOperation<'_>)| {
         let mut request = core_request(operation, name.map(|name| RequestKey(name.0.wrapping_add(place))))?;
         request.ttl_ms = request.ttl_s.take_if(|_| unit == TtlUnit::Milliseconds);
+        idempotency::bind_to_content(&mut request, cluster_version);
         let audit_denial = |_: &ApiError| {
             audit::begin(&request);
             audit::end(request.kind(), &request.key, Some("forbidden"));
@@ -112,7 +120,7 @@ pub(crate) async fn execute(State(app): State<Arc<App>>, request: Request) -> Re
     };
     let planned: Vec<Result<_, ApiError>> = (1..).zip(operations).map(plan).collect();
     crdt::reserve_memory(planned.iter().flatten()).await?;
-    Ok(app.execute_all(planned, read.regions, &parts).await)
+    Ok(app.execute_all(planned, read.regions, timeout, &parts).await)
 }
 
 /// The parts of a request that are needed to format its result.
@@ -136,28 +144,41 @@ impl Submitted {
     }
 }
 
+/// Audits an operation that was not executed, and returns its error.
+fn skipped(submitted: &Submitted, reason: Skipped) -> ApiError {
+    audit::end(submitted.kind, &submitted.key, Some(Failure::Skipped.code()));
+    ApiError::skipped(match reason {
+        Skipped::AfterFailedWrite => "an earlier write of this key in the batch has failed: resolve that first",
+        Skipped::OutOfTime => "the earlier operations on this key have used up the batch's timeout: send it again",
+    })
+}
+
 impl App {
     /// Executes the valid requests, and responds with the result of every operation.
     async fn execute_all(
         &self,
         planned: Vec<Result<CoreRequest, ApiError>>,
         regions: Regions,
+        timeout: Duration,
         head: &Parts,
     ) -> Response {
         let submitted: Vec<_> =
             planned.iter().map(|request| request.as_ref().map(Submitted::of).map_err(Clone::clone)).collect();
-        let (replies, budget) = self.charged_batch(planned.into_iter().flatten().collect(), regions).await;
+        let requests: Vec<CoreRequest> = planned.into_iter().flatten().collect();
+        requests.iter().for_each(audit::begin);
+        let Executed { replies, budget, exhausted } = self.execute_in_order(requests, regions, timeout).await;
         let mut replies = replies.into_iter();
         let (mut outcomes, mut layout) = (Outcomes::new(submitted.len()), None);
         for submitted in submitted {
             let outcome = submitted.and_then(|submitted| {
-                let (reply, took) = replies.next().expect("every request has a reply");
+                let reply = replies.next().expect("every request has a reply");
+                let (reply, took) = reply.map_err(|reason| skipped(&submitted, reason))?;
                 self.record_outcome(head, submitted.kind, &submitted.key, &reply, took);
                 match *reply {
-                    Err(RequestError::Overloaded) if submitted.kind == OperationKind::Get => Err(match &budget {
-                        Ok(budget) if budget.is_spent() => ApiError::batch_response_too_large(BATCH_RESPONSE_BYTES_MAX),
-                        Ok(_) => RequestError::Overloaded.into(),
-                        Err(exhausted) => (*exhausted).into(),
+                    Err(RequestError::Overloaded) if submitted.kind == OperationKind::Get => Err(match exhausted {
+                        Some(exhausted) => exhausted.into(),
+                        None if budget.is_spent() => ApiError::batch_response_too_large(BATCH_RESPONSE_BYTES_MAX),
+                        None => RequestError::Overloaded.into(),
                     }),
                     Err(error) if submitted.kind != OperationKind::Get => {
                         Err(ApiError::of_write(error, submitted.is_change))
@@ -168,7 +189,7 @@ impl App {
             match outcome {
                 Ok((submitted, success)) => {
                     layout = layout.max(Some(success.layout_version));
-                    self.add_success(&submitted, &success, &mut outcomes);
+                    self.add_success(&submitted, &success, head, &mut outcomes);
                 }
                 Err(error) => outcomes.add_error(&error.in_regions(regions)),
             }
@@ -180,37 +201,8 @@ impl App {
         response
     }
 
-    /// Executes requests. If there is no memory for the values that are read, it waits for some and repeats the reads, never
-    /// the writes. Returns the replies, and the budget of the reads or the reason why they have none.
-    async fn charged_batch(
-        &self,
-        requests: Vec<CoreRequest>,
-        regions: Regions,
-    ) -> (Vec<TimedReply>, Result<ReplyBudget, Exhausted>) {
-        let account = Account::current();
-        let is_read = |(_, request): &(usize, &CoreRequest)| matches!(request.operation, Operation::Get);
-        let (places, reads): (Vec<usize>, Vec<CoreRequest>) =
-            requests.iter().enumerate().filter(is_read).map(|(place, request)| (place, request.clone())).unzip();
-        let (mark, mut budget) = (account.spent(), ReplyBudget::new(BATCH_RESPONSE_BYTES_MAX, account.clone()));
-        requests.iter().for_each(audit::begin);
-        let mut replies = self.runtime.batch(requests, regions, &budget).await;
-        while account.is_refused() {
-            for place in &places {
-                *replies[*place].0 = Err(RequestError::Overloaded);
-            }
-            if let Err(exhausted) = account.prepare_retry(mark).await {
-                return (replies, Err(exhausted));
-            }
-            budget = ReplyBudget::new(BATCH_RESPONSE_BYTES_MAX, account.clone());
-            for (place, reply) in places.iter().zip(self.runtime.batch(reads.clone(), regions, &budget).await) {
-                replies[*place] = reply;
-            }
-        }
-        (replies, Ok(budget))
-    }
-
     /// Adds the outcome of an operation that succeeded.
-    fn add_success(&self, submitted: &Submitted, success: &Success, outcomes: &mut Outcomes) {
+    fn add_success(&self, submitted: &Submitted, success: &Success, head: &Parts, outcomes: &mut Outcomes) {
         let Submitted { kind, key, value, is_ttl_change, .. } = submitted;
         match kind {
             OperationKind::Get if outcomes.is_full() => {
@@ -223,7 +215,7 @@ impl App {
             OperationKind::Put | OperationKind::Delete => {
                 let given =
                     value.as_ref().map(|value| PutValue { value: value.clone(), json: response::json_of(value) });
-                match self.write_response(key, given.as_ref(), *is_ttl_change, success) {
+                match self.write_response(key, given.as_ref(), *is_ttl_change, success, head) {
                     Ok(written) => outcomes.add(&written),
                     Err(error) => outcomes.add_error(&error),
                 }
@@ -250,7 +242,7 @@ impl Outcomes {
     }
 
     fn add(&mut self, document: &Document<'_>) {
-        self.add_text(StatusCode::OK, Some(document.context), &document.text);
+        self.add_text(StatusCode::OK, document.context, &document.text);
     }
 
     fn add_error(&mut self, error: &ApiError) {
@@ -280,7 +272,7 @@ mod tests {
     #[test]
     fn the_incremental_response_equals_the_serialised_type() {
         let mut outcomes = Outcomes::new(2);
-        outcomes.add(&Document::new(&1, "context", 0));
+        outcomes.add(&Document::new(&1, Some("context"), 0));
         outcomes.add_error(&ApiError::invalid("no"));
         let text = outcomes.end();
         assert_eq!(response::json_text(&api::BatchResponse::parse(&text, 2).expect("two results"), 0), text);

@@ -55,7 +55,8 @@ pub(crate) const LIST: &[Parameter] = &[
 
 /// The parameters of a deletion.
 pub(crate) const DELETE: &[Parameter] = &[
-    Parameter("prefix", Kind::Needed, "the prefix of the keys to delete; an empty one deletes all eventual keys"),
+    Parameter("prefix", Kind::Text, "the prefix of the keys to delete; it must not be empty"),
+    Parameter("all", Kind::Flag, "true, instead of a prefix: delete all eventual keys"),
     AFTER,
     TIMEOUT,
 ];
@@ -86,9 +87,7 @@ pub(crate) async fn list(State(app): State<Arc<App>>, request: Request) -> Resul
 pub(crate) async fn delete(State(app): State<Arc<App>>, request: Request) -> Result<Response, ApiError> {
     let (head, _) = request.into_parts();
     let query = Query::of(&head.uri)?;
-    if query.get("prefix").is_none() {
-        return Err(ApiError::invalid("the parameter prefix is missing: an empty one, ?prefix=, deletes every key"));
-    }
+    query.prefix_to_delete()?;
     let (found, after) = app.walk(&query, Detail::Contexts, DELETED_KEYS_MAX).await?;
     let places: Vec<Position> = found.iter().map(|found| Position::of(&found.key)).collect();
     let deletions = found.into_iter().map(|found| app.delete_found(found, &query, &head));

@@ -1,8 +1,10 @@
 //! The routes for eventual keys.
 
 pub(super) mod batch;
+mod batch_order;
 pub(super) mod changes;
 pub(super) mod crdt;
+mod idempotency;
 pub(super) mod kv;
 pub(super) mod list;
 pub(super) mod recent_siblings;

@@ -11,7 +11,7 @@ use bytes::Bytes;
 use hyper::HeaderMap;
 use hyper::header::{ACCEPT, CONTENT_TYPE, HeaderName};
 use hyper::http::request::Parts;
-use quorate_api::{CrdtType, KvSetRequest, StoredValue, WriteResponse};
+use quorate_api::{CrdtType, KvSetRequest, LAYOUT, StoredValue, WriteResponse, covers_siblings};
 use quorate_core::causality::Version;
 use quorate_core::error::RequestError;
 use quorate_core::event::OperationKind;
@@ -19,10 +19,12 @@ use quorate_core::id::{Key, RequestKey};
 use quorate_core::shard::{Operation, Quorum, Reply, Request as CoreRequest, Success};
 use quorate_core::value::{ContentType, Value};
 use quorate_redis::object;
+use serde::Deserialize;
+use serde::de::IgnoredAny;
 use serde_json::value::RawValue;
 use sha2::{Digest as _, Sha256};
 
-use super::crdt;
+use super::{crdt, idempotency};
 use crate::http::App;
 use crate::http::common::error::ApiError;
 use crate::http::common::json_body::{Form, parse};
@@ -68,7 +70,9 @@ pub(crate) struct PutValue<'a> {
 /// The options of a write that can be set in its body.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(crate) struct BodyOptions {
+    key: Option<String>,
     context: Option<String>,
+    merged: Option<bool>,
     ttl_s: Option<u64>,
 }
 
@@ -88,8 +92,8 @@ fn merge_option<T: PartialEq>(one: Option<T>, other: Option<T>, conflict: &str) 
 }
 
 impl From<KvSetRequest<'_>> for BodyOptions {
-    fn from(KvSetRequest { context, ttl_s, .. }: KvSetRequest<'_>) -> Self {
-        Self { context, ttl_s }
+    fn from(KvSetRequest { key, context, merged, ttl_s, .. }: KvSetRequest<'_>) -> Self {
+        Self { key, context, merged, ttl_s }
     }
 }
 
@@ -121,7 +125,12 @@ pub(crate) fn parse_write_body<'a>(head: &Parts, body: &'a Bytes) -> Result<(Put
         content_type.map_err(|_| ApiError::invalid("the Content-Type header contains invalid characters"))?;
     let form = match content_type {
         Some(name) if is_json(name) => Some(json_body(body)?),
-        Some(name) if essence(name).eq_ignore_ascii_case(CURL_CONTENT_TYPE) => json_body(body).ok(),
+        Some(name) if essence(name).eq_ignore_ascii_case(CURL_CONTENT_TYPE) => match json_body(body) {
+            Ok(form) => Some(form),
+            // Storing it as bytes would drop the option that is malformed.
+            Err(error) if has_value_field(body) => return Err(error),
+            Err(_) => None,
+        },
         _ => None,
     };
     match form {
@@ -200,13 +209,18 @@ impl RequestOptions {
     }
 }
 
-/// Builds a put, or a delete if there is no value. `name` is its idempotency key.
+/// Builds a put, or a delete if there is no value. `is_merged` is true if the client has merged the siblings that the
+/// context covers, and `name` is its idempotency key.
 pub(crate) fn write_request(
     key: Key,
     value: Option<Value>,
     context: Option<String>,
+    is_merged: bool,
     name: Option<RequestKey>,
 ) -> Result<CoreRequest, ApiError> {
+    if context.as_deref() == Some("") {
+        return Err(ApiError::invalid("the context is empty, and nothing was changed: send the context of a read"));
+    }
     if let Some(value) = &value
         && let Some(kind) = CrdtType::of(value.content_type.as_str())
     {
@@ -217,6 +231,10 @@ pub(crate) fn write_request(
             )));
         }
         return crdt::replacement(key, kind, value, name);
+    }
+    // A client that has looked only at `value` would erase the other siblings.
+    if value.is_some() && !is_merged && context.as_deref().is_some_and(covers_siblings) {
+        return Err(ApiError::unmerged());
     }
     let mut request = CoreRequest::write(key, value.map(validate_value).transpose()?, context);
     if let Operation::Write { request_key, .. } = &mut request.operation {
@@ -279,10 +297,17 @@ impl App {
         check_key(&head.extensions, &key)?;
         let mut options = RequestOptions::of_write(query, self.replication_factor())?;
         options.ttl_s = body_options.merge_ttl(options.ttl_s)?;
+        if let Some(other) = body_options.key.filter(|other| other != key.as_str()) {
+            return Err(ApiError::invalid(format!(
+                "the request is for the key {key:?}, but its body names {other:?}; nothing was changed"
+            )));
+        }
+        let conflict = "the query and the body have different values for merged: send only one";
+        let is_merged = merge_option(query.flag("merged")?, body_options.merged, conflict)?.unwrap_or(false);
         let conflict = "the header and the body have different contexts: send only one";
         let context = merge_option(context_header(&head.headers)?, body_options.context, conflict)?;
         let value = put_value.as_ref().map(|put_value| put_value.value.clone());
-        let request = write_request(key, value, context, idempotency_key(&head.headers)?)?;
+        let request = write_request(key, value, context, is_merged, idempotency_key(&head.headers)?)?;
         self.respond_to_write(options.apply(request, request_id_of(head)), options.regions, put_value.as_ref(), head)
             .await
     }
@@ -290,15 +315,16 @@ impl App {
     /// Executes a put, a change or a delete, and builds its response.
     async fn respond_to_write(
         &self,
-        request: CoreRequest,
+        mut request: CoreRequest,
         regions: Regions,
         put_value: Option<&PutValue<'_>>,
         head: &Parts,
     ) -> Result<Response, ApiError> {
+        idempotency::bind_to_content(&mut request, self.runtime.replication.cluster_version());
         crdt::reserve_memory([&request]).await?;
         let (key, is_ttl_change) = (request.key.clone(), crdt::is_ttl_change(&request));
         let success = self.execute(request, regions, head).await?;
-        let written = self.write_response(&key, put_value, is_ttl_change, &success);
+        let written = self.write_response(&key, put_value, is_ttl_change, &success, head);
         let mut response = written.map_or_else(IntoResponse::into_response, Document::into_response);
         add_routing_headers(&success, head, response.headers_mut());
         Ok(response)
@@ -311,16 +337,17 @@ impl App {
         put_value: Option<&PutValue<'_>>,
         is_ttl_change: bool,
         success: &'a Success,
+        head: &Parts,
     ) -> Result<Document<'a>, ApiError> {
         if success.changed.is_some() {
-            return self.change_response(key, is_ttl_change, success);
+            return self.change_response(key, is_ttl_change, success, head);
         }
         let kind = if put_value.is_some() { OperationKind::Put } else { OperationKind::Delete };
         let (event_count, clocks) = self.log_operation(kind, key, put_value.map(|put_value| &put_value.value), success);
         let value_bytes = put_value.map_or(0, |put_value| put_value.value.bytes.len());
         let value = put_value.and_then(|put_value| put_value.json);
         let response = WriteResponse { value, ..response::written(key, success, &clocks, event_count) };
-        Ok(Document::new(&response, &success.context, value_bytes))
+        Ok(Document::new(&response, Some(&success.context), value_bytes))
     }
 
     /// Logs a successful change and formats its result.
@@ -329,6 +356,7 @@ impl App {
         key: &Key,
         is_ttl_change: bool,
         success: &'a Success,
+        head: &Parts,
     ) -> Result<Document<'a>, ApiError> {
         if is_ttl_change && crdt::found_nothing(success) {
             return Err(ApiError::not_found(format!("key {key:?} not found, so its TTL was not changed")));
@@ -340,7 +368,17 @@ impl App {
         let stored = stored.filter(|value| crdt_type.is_some() && !value.bytes.is_empty());
         let (event_count, clocks) = self.log_operation(OperationKind::Put, key, stored, success);
         let StoredValue { ttl_s, deadline_ms, .. } = newest.map(response::expiry).unwrap_or_default();
+        // A context covers only what its response shows. One that covered nothing would let a delete succeed in vain.
+        let context = if stored.is_some() || newest.is_none() {
+            Some(success.context.as_str())
+        } else if head.headers.contains_key(LAYOUT) {
+            // The Rust client of 0.3.0 sends this header, and needs the field. No write accepts an empty context.
+            Some("")
+        } else {
+            None
+        };
         let response = WriteResponse {
+            context,
             crdt_type,
             value: stored.and_then(response::merged_value).map(|(_, json)| json),
             changed: success.changed.map(|changed| changed.count),
@@ -348,7 +386,7 @@ impl App {
             deadline_ms,
             ..response::written(key, success, &clocks, event_count)
         };
-        Ok(Document::new(&response, &success.context, stored.map_or(0, |value| value.bytes.len())))
+        Ok(Document::new(&response, context, stored.map_or(0, |value| value.bytes.len())))
     }
 
     /// Executes a read and builds its response.
@@ -430,6 +468,17 @@ pub(crate) fn request_id_of(head: &Parts) -> Option<RequestName> {
 pub(crate) fn json_body(bytes: &Bytes) -> Result<(PutValue<'_>, BodyOptions), ApiError> {
     let body: KvSetRequest<'_> = parse(bytes)?;
     Ok((json_value(bytes, body.value)?, body.into()))
+}
+
+/// Returns true if a body is a JSON object with the field `value`.
+fn has_value_field(body: &[u8]) -> bool {
+    #[derive(Deserialize)]
+    struct WithValue {
+        #[serde(rename = "value")]
+        _value: IgnoredAny,
+    }
+    let body = crate::text::without_mark(body).trim_ascii_start();
+    body.starts_with(b"{") && serde_json::from_slice::<WithValue>(body).is_ok()
 }
 
 /// Returns true if a JSON body has no field other than `value`.

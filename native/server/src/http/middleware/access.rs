@@ -1,8 +1,9 @@
-//! The access check that every request passes: cluster, shutdown state, origin and authorisation. Reads only the request's head,
-//! never its body.
+//! The access check that every request passes: cluster, shutdown state, origin and authorisation. Reads a body only
+//! to reject it, on a route that takes none.
 
 use std::sync::Arc;
 
+use axum::body::Body;
 use axum::extract::{Request, State};
 use axum::middleware::Next;
 use axum::response::{IntoResponse as _, Response};
@@ -123,10 +124,15 @@ impl Gate {
             Ok(sender) => sender,
             Err(error) => return error.into_response(),
         };
-        let admitted = app.check_access(route.access, sender, request.headers()).and_then(|token| {
+        let mut admitted = app.check_access(route.access, sender, request.headers()).and_then(|token| {
             limit(route, token.as_ref().and_then(|token| token.grant.prefixes.clone()), &mut request)?;
             Ok((token, unknown_fields::check(route, &self.fields, &mut request)?))
         });
+        if admitted.is_ok() && unknown_fields::may_have_stray_body(route, &request) {
+            let (head, body) = request.into_parts();
+            admitted = Box::pin(unknown_fields::check_no_body(&head.headers, body)).await.and(admitted);
+            request = Request::from_parts(head, Body::empty());
+        }
         let mut response = match admitted {
             Ok((mut token, ignored)) => {
                 if let Some(token) = token.take_if(|_| route.about.status == StatusCode::SWITCHING_PROTOCOLS) {

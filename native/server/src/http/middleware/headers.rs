@@ -3,7 +3,7 @@
 
 use std::time::SystemTime;
 
-use hyper::header::{CONTENT_LENGTH, HeaderName, HeaderValue, TRANSFER_ENCODING};
+use hyper::header::{HeaderName, HeaderValue};
 use hyper::{HeaderMap, Method};
 
 use crate::http::common::error::ApiError;
@@ -23,8 +23,6 @@ const USE_METHOD: &str = "send the request with that method instead";
 /// The names of headers for a TTL start with one of these, after `x-` and `quorate-`.
 const TTL_PREFIXES: [&str; 7] =
     ["ttl", "expir", "time-to-live", "time_to_live", "delete-after", "delete-at", "max-age"];
-/// The length of `null`, which some clients send for an absent body.
-const EMPTY_BODY_BYTES_MAX: usize = 4;
 
 /// The treatment of a header that a route does not support.
 enum Treatment {
@@ -87,15 +85,6 @@ pub(crate) fn check(route: &Route, method: &Method, headers: &HeaderMap) -> Resu
             None => ignored.push(name.to_string()),
         }
     }
-    if route.changes_state() && route.about.body.is_none() {
-        let length = headers.get(CONTENT_LENGTH).and_then(|length| length.to_str().ok()?.parse().ok());
-        match check_no_body(length.unwrap_or(0)) {
-            Err(error) if route.is_strict() => return Err(error),
-            // A chunked body may be empty, so it is only reported.
-            Ok(()) if !headers.contains_key(TRANSFER_ENCODING) => {}
-            _ => ignored.push("body".into()),
-        }
-    }
     Ok(ignored)
 }
 
@@ -103,14 +92,6 @@ pub(crate) fn check(route: &Route, method: &Method, headers: &HeaderMap) -> Resu
 fn check_repeated(name: &str, value: &HeaderValue, headers: &HeaderMap) -> Result<(), ApiError> {
     if !name.starts_with("if-") && headers.get(name) != Some(value) {
         return Err(ApiError::invalid(format!("the header {name} has two values, and nothing was changed: send one")));
-    }
-    Ok(())
-}
-
-/// Rejects a body of this length on a route that takes none.
-pub(crate) fn check_no_body(bytes: usize) -> Result<(), ApiError> {
-    if bytes > EMPTY_BODY_BYTES_MAX {
-        return Err(unsupported("a body", "send its parameters in the query, and conditions as headers"));
     }
     Ok(())
 }
@@ -154,14 +135,12 @@ mod tests {
             ("get", DATA, "If-None-Match: \"1\"\nRange: bytes=0-1", Ok("if-none-match, range")),
             ("put", DATA, "X-Quorate-Contxet: c", Ok("x-quorate-contxet")),
             ("post", "/gossip/event", "Idempotency-Key: k", Ok("idempotency-key")),
-            ("post", "/gossip/leave", "Content-Length: 20", Ok("body")),
             ("get", DATA, "If-Match: \"1\"", Err("/api/v1/strong/data/{key}")),
             ("put", DATA, "Expires: Fri, 01 Jan 2100 00:00:00 GMT", Err("ttl_s")),
             ("put", DATA, "Idempotency-Number: 2", Err("a new Idempotency-Key")),
             ("put", DATA, "X-Quorate-Context: a\nX-Quorate-Context: b", Err("two values")),
             ("put", STRONG, "X-Quorate-Context: c", Err("If-Match")),
             ("get", DATA, "X-HTTP-Method-Override: DELETE", Err("that method")),
-            ("delete", STRONG, "Content-Length: 20", Err("a body")),
         ] {
             let route = ROUTES.iter().find(|route| (route.method, route.path) == (method, path)).expect("a route");
             match (checked(route, headers), expected) {

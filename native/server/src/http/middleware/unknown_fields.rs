@@ -1,19 +1,21 @@
-//! Checks a request's parameter and field names against those of its route. Strict routes reject unknown names. Routes
-//! that predate this rule ignore them, and list them in a response header.
+//! Checks a request's parameters, fields and body against those of its route, and rejects what the route would have to
+//! ignore. Only some reads ignore unknown parameters, and list them in a response header.
 
 use std::borrow::Cow;
 use std::fmt;
-use std::sync::{Arc, OnceLock};
+use std::sync::Arc;
 
+use axum::body::{Body, HttpBody as _};
 use axum::extract::Request;
 use hyper::header::HeaderValue;
 use hyper::http::Extensions;
-use hyper::{HeaderMap, Method, Uri};
+use hyper::{HeaderMap, Uri};
 use percent_encoding::percent_decode_str;
 use quorate_api::encoded;
 use serde::de::{DeserializeSeed, Deserializer, Error, IgnoredAny, MapAccess, SeqAccess, Visitor};
 
 use super::{audit, headers};
+use crate::http::common::body;
 use crate::http::common::error::ApiError;
 use crate::http::spec::route::{Parameter, Route};
 use crate::http::spec::schema::Field;
@@ -31,6 +33,34 @@ const EXPIRY: &str = "ttl_s";
 /// The names that other stores use for a TTL. Ignoring one would store a value that never expires.
 const FOREIGN_EXPIRY: [&str; 6] = ["ttl", "ttl_ms", "ex", "px", "expire", "expires"];
 
+/// The fields of the responses about an eventual key. A put or a delete ignores those that it has no use for.
+const RESPONSE_FIELDS: [&str; 20] = [
+    "changed",
+    "content_type",
+    "deadline_ms",
+    "event_count",
+    "hidden",
+    "key",
+    "layout_version",
+    "replicas",
+    "replication_nodes",
+    "replication_result",
+    "responsible_node",
+    "siblings",
+    "stand_ins",
+    "timestamp",
+    "ttl_s",
+    "type",
+    "value",
+    "value_base64",
+    "vector_clock",
+    "version",
+];
+/// The bodies that clients send for an absent one.
+const EMPTY_BODIES: [&[u8]; 4] = [b"", b"null", b"{}", b"\"\""];
+/// The longest of those, with whitespace.
+const EMPTY_BODY_BYTES_MAX: usize = 64;
+
 /// Rejects an unknown name that was meant to set a TTL.
 fn check_expiry(name: &str) -> Result<(), ApiError> {
     if FOREIGN_EXPIRY.iter().any(|foreign| name.eq_ignore_ascii_case(foreign)) {
@@ -41,21 +71,15 @@ fn check_expiry(name: &str) -> Result<(), ApiError> {
     Ok(())
 }
 
-/// The unknown names in a request that were ignored.
+/// The parameters and headers of a request that were ignored.
 #[derive(Debug, Default)]
-pub(crate) struct Ignored {
-    /// The names in the query and of headers.
-    parameters: Vec<String>,
-    /// Filled once the body was read.
-    fields: Option<Arc<OnceLock<Vec<String>>>>,
-}
+pub(crate) struct Ignored(Vec<String>);
 
 /// A request extension with which the handler checks the body once it has read it.
 #[derive(Clone)]
 struct BodyCheck {
     route: &'static Route,
     known: Arc<[Field]>,
-    ignored: Arc<OnceLock<Vec<String>>>,
 }
 
 /// Checks the parameters of a request, and prepares the check of its body. Skips the web UI and other public routes,
@@ -64,14 +88,29 @@ pub(crate) fn check(route: &'static Route, known: &Arc<[Field]>, request: &mut R
     if route.access.role().is_none() {
         return Ok(Ignored::default());
     }
-    let mut ignored = Ignored { parameters: check_query(route, request.uri())?, fields: None };
-    ignored.parameters.extend(headers::check(route, request.method(), request.headers())?);
-    if route.about.body.is_some() && *request.method() != Method::GET {
-        let fields = Arc::<OnceLock<_>>::default();
-        request.extensions_mut().insert(BodyCheck { route, known: known.clone(), ignored: fields.clone() });
-        ignored.fields = Some(fields);
+    let mut ignored = check_query(route, request.uri())?;
+    ignored.extend(headers::check(route, request.method(), request.headers())?);
+    if route.about.body.is_some() {
+        request.extensions_mut().insert(BodyCheck { route, known: known.clone() });
     }
-    Ok(ignored)
+    Ok(Ignored(ignored))
+}
+
+/// Returns true if a request may have a body that its handler would not read.
+pub(crate) fn may_have_stray_body(route: &Route, request: &Request) -> bool {
+    route.about.body.is_none() && route.method != "get" && !request.body().is_end_stream()
+}
+
+/// Reads the body of a request whose route takes none, and rejects it unless it is empty.
+pub(crate) async fn check_no_body(headers: &HeaderMap, body: Body) -> Result<(), ApiError> {
+    let refused = || {
+        ApiError::invalid(
+            "this route does not support a body, and nothing was changed: send its parameters in the query, and \
+             conditions as headers",
+        )
+    };
+    let body = body::read(headers, body, EMPTY_BODY_BYTES_MAX, refused).await?;
+    if EMPTY_BODIES.contains(&text::without_mark(&body).trim_ascii()) { Ok(()) } else { Err(refused()) }
 }
 
 fn check_query(route: &Route, uri: &Uri) -> Result<Vec<String>, ApiError> {
@@ -85,7 +124,7 @@ fn check_query(route: &Route, uri: &Uri) -> Result<Vec<String>, ApiError> {
     let unknown: Vec<_> = names.filter(|name| known().all(|Parameter(known, ..)| name != known)).collect();
     unknown.iter().try_for_each(|name| check_expiry(name))?;
     match unknown.first() {
-        Some(name) if route.is_strict() => {
+        Some(name) if !route.is_lenient() => {
             Err(unknown_name("parameter", name, &mut known().map(|Parameter(known, ..)| *known)))
         }
         _ => Ok(unknown.into_iter().map(Cow::into_owned).collect()),
@@ -94,25 +133,18 @@ fn check_query(route: &Route, uri: &Uri) -> Result<Vec<String>, ApiError> {
 
 /// Checks the fields of a JSON body. A body that is not a JSON object is left to the handler.
 pub(crate) fn check_body(request: &Extensions, body: &[u8]) -> Result<(), ApiError> {
-    let Some(BodyCheck { route, known, ignored }) = request.get::<BodyCheck>() else { return Ok(()) };
+    let Some(BodyCheck { route, known }) = request.get::<BodyCheck>() else { return Ok(()) };
     audit::note_body(body, known);
-    let mut unknown = Vec::new();
-    let object = Object { fields: known, unknown: &mut unknown };
+    let mut unknown = None;
+    let ignored: &[&str] = if route.takes_responses { &RESPONSE_FIELDS } else { &[] };
+    let object = Object { fields: known, ignored, unknown: &mut unknown };
     // The handler reports malformed JSON.
     let _ = object.deserialize(&mut serde_json::Deserializer::from_slice(text::without_mark(body)));
+    let Some(Unknown { name, fields }) = unknown else { return Ok(()) };
     if route.writes_keys {
-        unknown.iter().try_for_each(|unknown| check_expiry(&unknown.name))?;
+        check_expiry(&name)?;
     }
-    match unknown.first() {
-        Some(Unknown { name, fields }) if route.is_strict() => {
-            Err(unknown_name("field", name, &mut fields.iter().map(|field| field.name.as_str())))
-        }
-        _ => {
-            // A body is read once.
-            let _ = ignored.set(unknown.into_iter().map(|unknown| unknown.name).collect());
-            Ok(())
-        }
-    }
+    Err(unknown_name("field", &name, &mut fields.iter().map(|field| field.name.as_str())))
 }
 
 fn unknown_name(what: &str, name: &str, known: &mut dyn Iterator<Item = &str>) -> ApiError {
@@ -125,14 +157,13 @@ fn unknown_name(what: &str, name: &str, known: &mut dyn Iterator<Item = &str>) -
 impl Ignored {
     /// Lists the ignored names in a response header.
     pub(crate) fn add_header(self, response: &mut HeaderMap) {
-        let fields = self.fields.iter().filter_map(|fields| fields.get()).flatten();
-        let mut names: Vec<&String> = self.parameters.iter().chain(fields).collect();
+        let Self(mut names) = self;
         if names.is_empty() {
             return;
         }
         names.sort_unstable();
         names.dedup();
-        let short = |name: &&String| name.chars().take(SHOWN_CHARS_MAX).collect::<String>();
+        let short = |name: &String| name.chars().take(SHOWN_CHARS_MAX).collect::<String>();
         let shown = names.iter().take(SHOWN_MAX).map(|name| encoded(&short(name)).to_string());
         let text = shown.collect::<Vec<_>>().join(", ");
         response.insert(HEADER, HeaderValue::try_from(text).expect("it is percent-encoded"));
@@ -145,10 +176,12 @@ struct Unknown<'f> {
     fields: &'f [Field],
 }
 
-/// A visitor that collects the unknown fields of an object.
+/// A visitor that finds the first unknown field of an object.
 struct Object<'a, 'f> {
     fields: &'f [Field],
-    unknown: &'a mut Vec<Unknown<'f>>,
+    /// The other names that are accepted.
+    ignored: &'a [&'a str],
+    unknown: &'a mut Option<Unknown<'f>>,
 }
 
 /// A visitor for a list of such objects.
@@ -176,17 +209,12 @@ impl<'de> Visitor<'de> for Object<'_, '_> {
         while let Some(name) = map.next_key_seed(Name(self.fields))? {
             match name {
                 Ok(Field { items: fields, .. }) if !fields.is_empty() => {
-                    map.next_value_seed(Objects(Object { fields, unknown: self.unknown }))?;
+                    map.next_value_seed(Objects(Object { fields, ignored: &[], unknown: self.unknown }))?;
                 }
                 Ok(_) => drop(map.next_value::<IgnoredAny>()?),
                 Err(name) => {
-                    // A body can have millions. Enough are kept for the header, and the first that gets the request rejected.
-                    let is_wanted = self.unknown.len() < SHOWN_MAX || check_expiry(&name).is_err();
-                    if is_wanted
-                        && self.unknown.len() <= SHOWN_MAX
-                        && self.unknown.iter().all(|known| known.name != name)
-                    {
-                        self.unknown.push(Unknown { name, fields: self.fields });
+                    if self.unknown.is_none() && !self.ignored.contains(&name.as_str()) {
+                        *self.unknown = Some(Unknown { name, fields: self.fields });
                     }
                     map.next_value::<IgnoredAny>()?;
                 }
@@ -212,8 +240,8 @@ impl<'de> Visitor<'de> for Objects<'_, '_> {
     }
 
     fn visit_seq<A: SeqAccess<'de>>(self, mut list: A) -> Result<(), A::Error> {
-        let Object { fields, unknown } = self.0;
-        while list.next_element_seed(Object { fields, unknown })?.is_some() {}
+        let Object { fields, ignored, unknown } = self.0;
+        while list.next_element_seed(Object { fields, ignored, unknown })?.is_some() {}
         Ok(())
     }
 }
@@ -240,8 +268,6 @@ impl<'f> Visitor<'_> for Name<'f> {
 
 #[cfg(test)]
 mod tests {
-    use axum::body::Body;
-
     use super::*;
     use crate::http::routes::ROUTES;
 
@@ -263,22 +289,33 @@ mod tests {
     const BATCH: &str = "/api/v1/batch";
 
     #[test]
-    fn lenient_routes_ignore_and_report_unknown_names() {
+    fn lenient_reads_report_unknown_parameters_and_writes_accept_a_response() {
         for (method, path, query, body, expected) in [
             ("get", DATA, "", "", ""),
             ("get", DATA, "?r=1&timeout_ms=5&", "", ""),
             ("get", DATA, "?r=1&w=2&colour", "", "colour, w"),
             ("get", DATA, "?a%2Cb=1&%C3%A4&%zz", "", "%25zz, a%2Cb, %C3%A4"),
             ("put", DATA, "?w=1", r#"{"value": {"ttl": 5}, "context": "x"}"#, ""),
-            ("put", DATA, "", r#"{"value": 1, "timestamp": 2, "replicas": []}"#, "replicas, timestamp"),
+            ("put", DATA, "", r#"{"value": 1, "timestamp": 2, "replicas": []}"#, ""),
             ("post", "/kv/set", "", r#"{"key": "k", "value": 1}"#, ""),
-            ("post", "/gossip/event", "", r#"{"name": "deploy", "ttl": 5}"#, "ttl"),
             ("put", DATA, "", "no JSON", ""),
         ] {
             assert_eq!(checked(method, path, query, body).as_deref(), Ok(expected), "{method} {path}{query} {body}");
         }
         let many: String = (0..100).map(|number| format!("n{number}&")).collect();
         assert_eq!(checked("get", DATA, &format!("?{many}"), "").expect("taken").split(", ").count(), SHOWN_MAX);
+    }
+
+    #[test]
+    fn every_route_that_changes_state_rejects_an_unknown_parameter_and_field() {
+        for Route { method, path, about, .. } in ROUTES.iter().filter(|route| route.method != "get") {
+            let refusal = checked(method, path, "?colour=red", "").expect_err(path);
+            assert!(refusal.contains("unknown parameter \"colour\""), "{refusal}");
+            if about.body.is_some() {
+                let refusal = checked(method, path, "", r#"{"colour": "red"}"#).expect_err(path);
+                assert!(refusal.contains("unknown field \"colour\""), "{refusal}");
+            }
+        }
     }
 
     #[test]

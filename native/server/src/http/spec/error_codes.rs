@@ -23,6 +23,7 @@ pub(crate) enum Failure {
     TooLarge,
     WrongCluster,
     TooManySiblings,
+    Skipped,
     UpgradeRequired,
     Overloaded,
     Internal,
@@ -41,6 +42,16 @@ type Described = (&'static str, StatusCode, &'static str);
 
 const FUTURE_REVISION: Described =
     ("future_revision", StatusCode::BAD_REQUEST, "the strong keys have not reached this revision yet");
+const SIBLINGS: Described = (
+    "siblings",
+    StatusCode::CONFLICT,
+    "the key has siblings, but raw bytes were requested, or a put with their context lacks `merged`",
+);
+const SKIPPED: Described = (
+    "skipped",
+    StatusCode::FAILED_DEPENDENCY,
+    "the operation of a batch was not executed, because an earlier one on its key failed or took too long",
+);
 const WRONG_TYPE: Described = (
     "wrong_type",
     StatusCode::CONFLICT,
@@ -79,7 +90,7 @@ const CLOCK_OFF: Described = (
 
 impl Failure {
     /// All kinds, ordered by status.
-    pub(crate) const ALL: [Self; 28] = [
+    pub(crate) const ALL: [Self; 29] = [
         Self::InvalidArgument,
         Self::FutureRevision,
         Self::Unauthenticated,
@@ -97,6 +108,7 @@ impl Failure {
         Self::UnknownEncoding,
         Self::WrongCluster,
         Self::TooManySiblings,
+        Self::Skipped,
         Self::UpgradeRequired,
         Self::Overloaded,
         Self::Internal,
@@ -132,11 +144,8 @@ impl Failure {
                 "the path does not support this method: see the `Allow` header",
             ),
             Self::SlowBody => ("timeout", StatusCode::REQUEST_TIMEOUT, "the request body did not arrive in time"),
-            Self::Siblings => (
-                "siblings",
-                StatusCode::CONFLICT,
-                "raw bytes were requested, but the key has siblings: read it as JSON",
-            ),
+            Self::Siblings => SIBLINGS,
+            Self::Skipped => SKIPPED,
             Self::Conflict => ("conflict", StatusCode::CONFLICT, "the request conflicts with the cluster's state"),
             Self::WrongCluster => WRONG_CLUSTER,
             Self::WrongType => WRONG_TYPE,
@@ -152,7 +161,7 @@ impl Failure {
             Self::TooManySiblings => (
                 "too_many_siblings",
                 StatusCode::UNPROCESSABLE_ENTITY,
-                "the key has reached the sibling limit: read it, then write one value with the returned context",
+                "the key has reached the sibling limit: read it, then put one value with the returned context and `merged`",
             ),
             Self::UpgradeRequired => {
                 ("upgrade_required", StatusCode::UPGRADE_REQUIRED, "the path requires a WebSocket or peer connection")

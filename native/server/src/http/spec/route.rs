@@ -49,40 +49,30 @@ pub(crate) struct Route {
     pub(crate) limited: Option<&'static str>,
     /// True if the body writes keys.
     pub(crate) writes_keys: bool,
+    /// True if a response about an eventual key may be sent back as the body.
+    pub(crate) takes_responses: bool,
     pub(crate) about: About,
     pub(crate) handler: Handler,
 }
 
-/// The paths that predate the rule that unknown parameters and fields are rejected. Clients rely on these ignoring
-/// them. Never add a path.
-const LENIENT: &[&str] = &[
+/// The paths whose GET ignores unknown parameters, such as those that clients add to bypass a cache. Never add one.
+const LENIENT_READS: &[&str] = &[
     "/api/v1/cluster/health",
     "/api/v1/cluster/members",
     "/api/v1/data/{*key}",
     "/api/v1/layout",
-    "/api/v1/layout/apply",
-    "/api/v1/layout/force",
-    "/api/v1/layout/plan",
-    "/api/v1/layout/revert",
     "/api/v1/merkle-tree",
     "/api/v1/merkle-tree/compare/{node}",
     "/api/v1/ring",
     "/api/v1/status",
     "/api/v1/upgrade",
-    "/api/v1/upgrade/finish",
     "/api/v1/vector-clock",
     "/debug/pprof/profile",
-    "/gossip/event",
     "/gossip/events",
-    "/gossip/join",
-    "/gossip/leave",
     "/gossip/members",
-    "/gossip/query",
     "/gossip/rumors",
     "/gossip/status",
-    "/kv/delete",
     "/kv/get",
-    "/kv/set",
     "/kv/stats",
     "/metrics",
     "/status",
@@ -110,13 +100,12 @@ impl Route {
             response: None,
             headers: &[],
         };
-        Self { method, path, access, limited: None, writes_keys: false, about, handler }
+        Self { method, path, access, limited: None, writes_keys: false, takes_responses: false, about, handler }
     }
 
-    /// Returns true if unknown parameters and fields are rejected.
-    pub(crate) fn is_strict(&self) -> bool {
-        // Changes are newer than the other methods of their path.
-        !LENIENT.contains(&self.path) || (self.method, self.path) == ("post", "/api/v1/data/{*key}")
+    /// Returns true if unknown parameters are ignored.
+    pub(crate) fn is_lenient(&self) -> bool {
+        self.method == "get" && LENIENT_READS.contains(&self.path)
     }
 
     /// Returns true if a request may change state. A batch or a transaction needs the `write` role only if it does.
@@ -127,6 +116,11 @@ impl Route {
     /// Marks a route whose body writes keys.
     pub(crate) const fn writes_keys(mut self) -> Self {
         self.writes_keys = true;
+        self
+    }
+
+    pub(crate) const fn takes_responses(mut self) -> Self {
+        self.takes_responses = true;
         self
     }
 

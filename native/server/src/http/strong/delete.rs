@@ -23,7 +23,8 @@ use crate::memory::Account;
 
 /// The parameters of a deletion.
 pub(crate) const DELETE_ALL: &[Parameter] = &[
-    Parameter("prefix", Kind::Needed, "the prefix of the keys; an empty one deletes all strong keys"),
+    Parameter("prefix", Kind::Text, "the prefix of the keys to delete; it must not be empty"),
+    Parameter("all", Kind::Flag, "true, instead of a prefix: delete all strong keys"),
     Parameter("from", Kind::Text, "the first key; to resume, pass `next` from the previous response"),
     Parameter("timeout_ms", Kind::Whole, "timeout of each step, in milliseconds"),
 ];
@@ -41,9 +42,7 @@ struct Deletion {
 /// Deletes the next keys with a prefix.
 pub(crate) async fn delete_all(State(app): State<Arc<App>>, request: Request) -> Result<Response, ApiError> {
     let (query, begun) = (Query::of(request.uri())?, Instant::now());
-    let missing =
-        || ApiError::invalid("the parameter prefix is missing: an empty one, ?prefix=, deletes every strong key");
-    check_prefix(request.extensions(), query.get("prefix").ok_or_else(missing)?)?;
+    check_prefix(request.extensions(), query.prefix_to_delete()?)?;
     let (range, timeout) = (Some(super::list::range(&query)), query.bounded_timeout()?);
     let mut deletion = Deletion { range, step: limits::TRANSACTION_KEYS_MAX, deleted: 0, timeout };
     deletion.take_step(&app).await?;

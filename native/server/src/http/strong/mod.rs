@@ -17,7 +17,7 @@ use std::time::{Duration, Instant};
 
 use axum::extract::{Request, State};
 use axum::response::{IntoResponse as _, Response};
-use hyper::header::{ETAG, HeaderValue, TRANSFER_ENCODING};
+use hyper::header::{ETAG, HeaderValue};
 use hyper::http::request::Parts;
 use hyper::{HeaderMap, StatusCode};
 use quorate_api::{StrongDeleteResponse, StrongPutResponse};
@@ -205,12 +205,8 @@ pub(crate) async fn put(State(app): State<Arc<App>>, request: Request) -> Result
 
 /// Deletes a key.
 pub(crate) async fn delete(State(app): State<Arc<App>>, request: Request) -> Result<Response, ApiError> {
-    let (head, body) = request.into_parts();
+    let (head, _) = request.into_parts();
     let (key, query) = (key_in_path(&head.uri, PREFIX)?, Query::of(&head.uri)?);
-    // A chunked body may contain something that the client intended as a condition.
-    if head.headers.contains_key(TRANSFER_ENCODING) {
-        super::middleware::headers::check_no_body(app.read_whole_body(&head, body, BODY_OVERHEAD_BYTES).await?.len())?;
-    }
     let (Revision(revision), done) = app.change(&key, Op::Delete(strong(&key)?), &head, &query).await?;
     let OpResult::Deleted(deleted) = done else { return Err(other_request()) };
     Ok(response::json(&StrongDeleteResponse { key: key.as_str().into(), revision, deleted }))

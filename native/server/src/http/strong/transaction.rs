@@ -56,7 +56,7 @@ fn step(
     check: &impl Fn(&str) -> Result<StrongKey, ApiError>,
 ) -> Result<Op, ApiError> {
     let value = single_key::value_in_fields(given.value, given.value_base64.as_deref(), given.content_type.as_deref())?;
-    let ttl_ms = match (unit, given.ttl_s) {
+    let ttl_ms = match (unit, given.ttl_s.flatten()) {
         // The range is that of the strong Redis port.
         (TtlUnit::Milliseconds, Some(ttl_ms)) if ttl_ms.cast_signed() > 0 => Some(ttl_ms),
         (_, ttl_s) => ttl_ms(ttl_s)?,
@@ -71,6 +71,9 @@ fn step(
         ((None, None, None, Some(key), None), None, amount, None) => {
             Ok(Op::Add { key: check(key)?, amount: amount.unwrap_or(1) })
         }
+        ((None, None, None, None, Some(_)), None, None, _) if given.ttl_s.is_none() => Err(ApiError::invalid(
+            "\"renew\" needs \"ttl_s\": the new TTL in seconds, or null to remove the TTL; nothing was changed",
+        )),
         ((None, None, None, None, Some(key)), None, None, ttl_ms) => Ok(Op::Renew { key: check(key)?, ttl_ms }),
         _ => Err(ApiError::invalid(
             "a step must be {\"get\": KEY}, {\"put\": KEY, \"value\": ANY JSON, \"ttl_s\": SECONDS}, \
@@ -140,7 +143,7 @@ mod tests {
         let key = |name: &'static str| StrongKey::new(name).expect("good");
         let transaction = parsed(
             r#"{"if": [{"key": "a", "revision": 3}, {"key": "b", "exists": false}, {"key": "c", "value": 1.50}],
-                "then": [{"put": "a", "value": null, "ttl_s": 2}, {"add": "n", "amount": -2}, {"renew": "a"}],
+                "then": [{"put": "a", "value": null, "ttl_s": 2}, {"add": "n", "amount": -2}, {"renew": "a", "ttl_s": null}],
                 "else": [{"get": "a"}, {"delete": "b"}, {"put": "d", "value_base64": "AAE=", "content_type": "x/y"}]}"#,
         );
         let bytes = single_key::raw_value("x/y", vec![0, 1].into()).expect("good");
@@ -182,6 +185,7 @@ mod tests {
             (r#"{"then": [{"put": "a", "value": 1, "ttl_s": 0}]}"#, "ttl_s must be"),
             (r#"{"then": [{"put": "a", "value": 1, "value_base64": ""}]}"#, "either \"value\""),
             (r#"{"then": [{"add": "a", "amount": 1.5}]}"#, "invalid type"),
+            (r#"{"then": [{"get": "a"}], "else": [{"renew": "a"}]}"#, "needs \"ttl_s\""),
             (r#"{"then": [{"get": ""}]}"#, "1 to 1024"),
         ] {
             let refusal = parsed(body).expect_err("refused");

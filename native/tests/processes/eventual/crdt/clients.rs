@@ -46,7 +46,7 @@ async fn check_changes(client: &Client) -> Result<(), Error> {
     let changed =
         client.change("m", Change::set_fields([("name", "Grace")]).and_remove(["city"]).and_expire(HOUR)).await?;
     assert_eq!((changed.count, changed.ttl.is_some()), (1, true));
-    assert_eq!(changed.value.as_ref(), client.get("m").await?.value());
+    assert_eq!(changed.value.as_ref(), client.get("m").await?.value().expect("no siblings"));
     assert_eq!(client.get_map("m").await?, BTreeMap::from([("name".to_owned(), "Grace".to_owned())]));
     assert_eq!(
         [client.persist("m").await?, client.expire("s", HOUR).await?, client.persist("no").await?],

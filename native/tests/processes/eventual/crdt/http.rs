@@ -172,7 +172,10 @@ fn check_contexts(node: &Node) {
     // A plain value, a counter, and a set with a newer plain sibling.
     for key in ["text", "once", "any"] {
         let (before, changed) = (count(key), change(node, key, r#"{"ttl_s": 600}"#).json());
-        delete_with(node, key, &changed["context"]);
+        assert_eq!(changed.get("context").is_some(), changed.get("value").is_some(), "{changed}");
+        if let Some(context) = changed.get("context") {
+            delete_with(node, key, context);
+        }
         assert_eq!(count(key), before - usize::from(changed.get("value").is_some()), "{changed}");
     }
 }
@@ -208,7 +211,6 @@ fn check_limits(node: &Node) {
     let count = |field| results.as_array().expect("results").iter().filter(|one| !one["body"][field].is_null()).count();
     assert_eq!((count("type"), count("value")), (20, 16), "a batch returns 1 MiB of changed values");
     let omitted = results.as_array().into_iter().flatten().find(|one| one["body"]["value"].is_null()).expect("four");
-    delete_with(node, "full", &omitted["context"]);
-    assert_eq!(node.read("full").status, 200, "the context of an omitted value covers nothing");
+    assert_eq!(omitted.get("context"), None, "an omitted value has no context");
     assert_eq!(change(node, "full", &json!({ "remove": [member] }).to_string()).json()["changed"], 1);
 }

@@ -57,7 +57,7 @@ fn crdts_are_restored_repeatedly_and_over_any_other_value() {
         let counts = restore(node, &path, flags).expect("restored");
         assert_eq!(counts[outcome], KEYS.len(), "{counts}");
     };
-    node.cli(&["delete", "--prefix", "", "--yes"]).expect("deleted");
+    node.cli(&["delete", "--all", "--yes"]).expect("deleted");
     check(&[], "written");
     assert_eq!(content(node), before);
     check(&["--replace"], "same");

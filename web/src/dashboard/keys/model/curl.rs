@@ -1,6 +1,6 @@
 //! The curl commands that read and write a key. They take the token from the environment. Pure.
 
-use quorate_api::{DATA, STRONG_DATA, encoded};
+use quorate_api::{DATA, STRONG_DATA, covers_siblings, encoded};
 
 use super::json;
 use super::name::Name;
@@ -42,7 +42,12 @@ impl Curl<'_> {
             Precondition::Context(context) => format!("X-Quorate-Context: {context}"),
             Precondition::Revision(revision) => format!("If-Match: \"{revision}\""),
         };
-        let command = self.command(&ttl_s.map_or_else(String::new, |ttl_s| format!("?ttl_s={ttl_s}")));
+        let mut parameters = Vec::from_iter(ttl_s.map(|ttl_s| format!("ttl_s={ttl_s}")));
+        if matches!(precondition, Precondition::Context(context) if covers_siblings(context)) {
+            parameters.push("merged=true".into());
+        }
+        let query = if parameters.is_empty() { String::new() } else { format!("?{}", parameters.join("&")) };
+        let command = self.command(&query);
         let (condition, content_type) = (quoted(&condition), quoted(&format!("Content-Type: {}", value.content_type)));
         Some(format!("{command} -X PUT \\\n  -H {condition} \\\n  -H {content_type} --data-raw {}", quoted(&body)))
     }

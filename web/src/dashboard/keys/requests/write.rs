@@ -6,7 +6,7 @@
 
 use std::rc::Rc;
 
-use quorate_api::{BATCH, BatchResponse, TransactionResponse};
+use quorate_api::{BATCH, BatchResponse, TransactionResponse, covers_siblings};
 use serde::de::IgnoredAny;
 use serde_json::json;
 
@@ -117,6 +117,10 @@ impl Write {
             }
         }
         step["context"] = context.into();
+        // The editor has shown every sibling.
+        if covers_siblings(context) {
+            step["merged"] = true.into();
+        }
         send_batch(session, &step.to_string(), self.idempotency_key.clone()).await
     }
 
