@@ -56,6 +56,8 @@ shop DELETE /api/v1/strong/keys?prefix=s
 admin DELETE /api/v1/keys?prefix=s3
   ops delete eventual s3 {"prefix":"s3"} ok
 admin POST /gossip/event {"name": "deploy", "payload": "secret", "other": "secret"}
+  ops gossip/event {"name":"deploy"} invalid_argument
+admin POST /gossip/event {"name": "deploy", "payload": "secret"}
   ops gossip/event {"name":"deploy"} ok
 admin POST /api/v1/layout/apply {"base": 99, "weight": {"a": 2}}
   ops layout/apply {"base":99,"weight":{"a":2}} conflict
