@@ -161,7 +161,14 @@ pub enum RequestError {
         limits::COUNTER_RUNS_MAX
     )]
     CounterFull,
+    /// The write was dropped, because its client may have given up. Nothing was changed.
+    #[error("{ABANDONED}")]
+    Abandoned,
 }
+
+/// The message for a write of either kind of key that was dropped.
+pub(crate) const ABANDONED: &str = "the write was held up for so long that its client may have sent a newer one, so \
+    it was dropped. Nothing was changed: send it again";
 
 fn format_types(found: Option<CrdtType>, needed: Option<CrdtType>) -> String {
     if (found, needed) == (None, Some(CrdtType::Counter)) {
@@ -198,7 +205,7 @@ impl RequestError {
             Self::WrongType { .. } => "wrong_type",
             Self::TooManySiblings { .. } => "too_many_siblings",
             Self::Overloaded => "overloaded",
-            Self::NotReady { .. } => "not_ready",
+            Self::NotReady { .. } | Self::Abandoned => "not_ready",
             Self::QuorumNotMet { .. } => "quorum_not_met",
             Self::Timeout { .. } => "timeout",
             Self::Storage(StorageError::Full) => "disk_full",
@@ -226,6 +233,7 @@ impl RequestError {
                 | Self::Timeout { .. }
                 | Self::Storage(_)
                 | Self::ClockOff { .. }
+                | Self::Abandoned
         )
     }
 }

@@ -101,6 +101,8 @@ pub enum MessageKind {
     StrongRequest,
     /// The response to a forwarded request for strong keys.
     StrongAnswer,
+    /// A request to renew the lease of a forwarded write, or its response.
+    Lease,
 }
 
 impl MessageKind {

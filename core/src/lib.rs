@@ -35,6 +35,7 @@ mod fixtures;
 pub mod hash;
 pub mod id;
 pub mod layout;
+pub mod lease;
 pub mod limits;
 pub mod listing;
 pub mod membership;

@@ -269,6 +269,8 @@ pub(crate) const SNAPSHOT_BUFFER_BYTES_MAX: usize = 32 * 1_024 * 1_024;
 pub const TIMEOUT_MAX: Duration = Duration::from_secs(60);
 /// The time for which a node serves forwarded requests after it has announced its shutdown.
 pub const SHUTDOWN_DRAIN_MAX: Duration = Duration::from_millis(200);
+/// The time for which a forwarded write may take effect without a new confirmation that its client waits.
+pub const WRITE_LEASE: Duration = Duration::from_millis(100);
 /// Age up to which a proposed write may still be widened to replace more versions.
 pub(crate) const PROPOSAL_AGE_MAX: Duration = Duration::from_secs(10);
 /// Longest name of a user event or query, in bytes.

@@ -5,6 +5,7 @@ mod tombstone_gc;
 use alloc::boxed::Box;
 use alloc::string::String;
 use alloc::vec::Vec;
+use core::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
@@ -18,6 +19,7 @@ use crate::event::{EventId, MessageKind};
 use crate::hash::{Position, Slice};
 use crate::id::{ActorId, Address, ClusterId, Key, NodeId, RequestId, TraceId};
 use crate::layout::{LayoutGossip, LayoutGossipDigest, LayoutId, PaxosMessage, PaxosPayload};
+use crate::lease::{Grant, Renewal};
 use crate::limits;
 use crate::membership::{Member, MembershipMessage};
 use crate::merkle::Sum;
@@ -329,6 +331,30 @@ pub enum ShardMessage {
         /// True to request [`ReplicaResponse::Accepted`] before the write is durable.
         early: bool,
     },
+    /// A forwarded write with its lease. Otherwise like [`Self::Forward`]. Requires `ClusterVersion::KEPT_WRITES`.
+    ForwardWrite {
+        /// The request id, echoed in the response.
+        request: RequestId,
+        /// The number of times that it has been forwarded.
+        hops: u8,
+        /// Set for a retry under the same id.
+        is_retransmission: bool,
+        /// Set if the write needs a quorum in every region.
+        in_all_regions: bool,
+        /// The lease.
+        grant: Box<Grant>,
+        /// The client's request.
+        body: Request,
+    },
+    /// A request to renew the lease of a forwarded write.
+    RenewLease(Renewal),
+    /// The response to [`Self::RenewLease`].
+    LeaseAnswer {
+        /// The request.
+        renewal: Renewal,
+        /// The time until the write times out; `None` if its client no longer waits.
+        left: Option<Duration>,
+    },
 }
 
 /// One page of a slice transfer.
@@ -468,8 +494,9 @@ impl Message {
                 ShardMessage::Repair { .. } => MessageKind::Repair,
                 ShardMessage::Hint { .. } => MessageKind::Hint,
                 ShardMessage::HandOff { .. } => MessageKind::HandOff,
-                ShardMessage::Forward { .. } => MessageKind::Forward,
+                ShardMessage::Forward { .. } | ShardMessage::ForwardWrite { .. } => MessageKind::Forward,
                 ShardMessage::ForwardAnswer { .. } | ShardMessage::ChangeAnswer { .. } => MessageKind::ForwardAnswer,
+                ShardMessage::RenewLease(_) | ShardMessage::LeaseAnswer { .. } => MessageKind::Lease,
                 ShardMessage::Pull { .. } => MessageKind::Transfer,
                 ShardMessage::Pulled { .. } => MessageKind::TransferAnswer,
                 ShardMessage::Leftovers { layout: FLOW_CONTROL, entries, .. } if entries.is_empty() => {
@@ -501,7 +528,9 @@ impl Message {
                 | ShardMessage::Hint { key, .. }
                 | ShardMessage::HandOff { key, .. },
             ) => Some(key),
-            Self::Shard(_, ShardMessage::Forward { body, .. }) => Some(&body.key),
+            Self::Shard(_, ShardMessage::Forward { body, .. } | ShardMessage::ForwardWrite { body, .. }) => {
+                Some(&body.key)
+            }
             _ => None,
         }
     }
@@ -590,11 +619,12 @@ impl ShardMessage {
             | Self::Repair { key, .. }
             | Self::Hint { key, .. }
             | Self::HandOff { key, .. } => check_slice(key),
-            Self::Forward {
-                body: Request { operation: Operation::Write { value: Content::Ended(_) | Content::Part(_), .. }, .. },
-                ..
-            } => Err(String::from("a write of an expired value, or of a part of a CRDT")),
-            Self::Forward { body, .. } => check_slice(&body.key),
+            Self::Forward { body, .. } | Self::ForwardWrite { body, .. } => match body.operation {
+                Operation::Write { value: Content::Ended(_) | Content::Part(_), .. } => {
+                    Err(String::from("a write of an expired value, or of a part of a CRDT"))
+                }
+                _ => check_slice(&body.key),
+            },
             Self::Pulled { result: Ok(page), .. } => page.objects.iter().try_for_each(|(key, _)| check_slice(key)),
             Self::Collection(message) => message.validate(slice),
             Self::Leftovers { entries, .. } => entries.iter().try_for_each(|(key, _)| check_slice(key)),
@@ -604,7 +634,9 @@ impl ShardMessage {
             | Self::Pulled { result: Err(_), .. }
             | Self::LeftoversAnswer { result: Err(_), .. }
             | Self::ForwardAnswer { .. }
-            | Self::ChangeAnswer { .. } => Ok(()),
+            | Self::ChangeAnswer { .. }
+            | Self::RenewLease(_)
+            | Self::LeaseAnswer { .. } => Ok(()),
         }
     }
 }

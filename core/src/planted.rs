@@ -206,6 +206,8 @@ pub enum PlantedBug {
     AcceptWhileProposing,
     /// A write covers the dot of its coordinator's undecided proposal.
     CoverProposedDot,
+    /// A write takes effect although its client has given up.
+    ApplyLateWrite,
 }
 
 /// A bug in the replication between regions. A step of a schedule injects it, through a reserved tag of the nodes.
@@ -291,7 +293,7 @@ pub(crate) use planted;
 
 impl PlantedBug {
     /// All bugs.
-    pub const ALL: [Self; 96] = [
+    pub const ALL: [Self; 97] = [
         Self::ForgetHint,
         Self::ReuseDot,
         Self::AcknowledgeCovered,
@@ -388,5 +390,6 @@ impl PlantedBug {
         Self::AcceptStaleProposal,
         Self::AcceptWhileProposing,
         Self::CoverProposedDot,
+        Self::ApplyLateWrite,
     ];
 }

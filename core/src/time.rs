@@ -53,6 +53,13 @@ impl fmt::Display for Time {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct WallTime(pub u64);
 
+/// The time since the Unix epoch.
+impl From<WallTime> for Duration {
+    fn from(time: WallTime) -> Self {
+        Self::from_millis(time.0)
+    }
+}
+
 impl WallTime {
     /// Subtracts a duration, saturating at the epoch.
     #[must_use]

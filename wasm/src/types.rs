@@ -51,7 +51,8 @@ export type MessageKind =
   | "client" | "client_answer" | "write" | "write_answer" | "read" | "read_answer" | "forward" | "forward_answer"
   | "hint" | "hand_off" | "repair" | "exchange" | "exchange_answer" | "collection" | "transfer" | "transfer_answer"
   | "gossip" | "probe" | "probe_answer" | "join" | "life" | "layout" | "talk"
-  | "request_vote" | "vote" | "append_entries" | "appended" | "seat" | "snapshot" | "strong_request" | "strong_answer";
+  | "request_vote" | "vote" | "append_entries" | "appended" | "seat" | "snapshot" | "strong_request" | "strong_answer"
+  | "lease";
 export type LossReason = "loss" | "cut" | "down" | "full";
 export type Endpoint = { node: string } | { client: string };
 export interface EventId { origin: number; number: number }

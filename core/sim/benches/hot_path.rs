@@ -56,7 +56,7 @@ impl Process {
         let start = shard::Start { node: name, actor: node.actor(), boot: node.boot(), index: 0, slices, config };
         let shard = Shard::start(Time::ZERO, start, MemoryStore::default()).expect("in-memory reads cannot fail");
         let mut process = Self { node, shard, now: Time::ZERO, replies: 0, next: 0 };
-        process.deliver(ProcessInput::Shard(shard::Input::Wall(WallTime(1))));
+        process.deliver(ProcessInput::Shard(shard::Input::Wall(WallTime(1).into())));
         process.deliver(ProcessInput::Node(node::Input::Timer));
         process
     }

@@ -3,6 +3,7 @@
 use alloc::boxed::Box;
 use alloc::string::String;
 use alloc::vec::Vec;
+use core::time::Duration;
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
@@ -10,6 +11,7 @@ use serde::{Deserialize, Serialize};
 use super::lane::Lane;
 use crate::event::MessageKind;
 use crate::id::{ActorId, GroupId, NodeId, RaftMemberId, RequestId};
+use crate::lease::{Grant, Renewal};
 use crate::raft::{self, Index, LogId, Term};
 use crate::transaction::{Revision, StrongReply, StrongRequest};
 
@@ -168,6 +170,22 @@ pub enum StrongMessage {
         /// The estimate, if the voter has one.
         report: Option<ClockReport>,
     },
+    /// A forwarded write with its lease. Otherwise like [`Self::Ask`]. Requires `ClusterVersion::KEPT_WRITES`.
+    ForwardWrite {
+        /// The lease, and the request id that the response echoes.
+        grant: Grant,
+        /// The request.
+        body: Box<StrongRequest>,
+    },
+    /// A request to renew the lease of a forwarded write.
+    RenewLease(Renewal),
+    /// The response to [`Self::RenewLease`].
+    LeaseAnswer {
+        /// The request.
+        renewal: Renewal,
+        /// The time until the write times out; `None` if its client no longer waits.
+        left: Option<Duration>,
+    },
 }
 
 /// A voter's estimate of the group's clock.
@@ -234,7 +252,8 @@ impl StrongMessage {
             | Self::WhichCopy { .. }
             | Self::ThisCopy { .. } => MessageKind::Seat,
             Self::Snapshot(_) | Self::SnapshotStored { .. } | Self::SnapshotLost { .. } => MessageKind::Snapshot,
-            Self::Ask { .. } | Self::ReadIndex { .. } => MessageKind::StrongRequest,
+            Self::Ask { .. } | Self::ForwardWrite { .. } | Self::ReadIndex { .. } => MessageKind::StrongRequest,
+            Self::RenewLease(_) | Self::LeaseAnswer { .. } => MessageKind::Lease,
             Self::Answer { .. } | Self::ReadAt { .. } => MessageKind::StrongAnswer,
         }
     }
@@ -248,7 +267,7 @@ impl StrongMessage {
                 Lane::Log
             }
             Self::Snapshot(_) => Lane::Log,
-            Self::Ask { .. } | Self::Answer { .. } => Lane::Strong,
+            Self::Ask { .. } | Self::ForwardWrite { .. } | Self::Answer { .. } => Lane::Strong,
             _ => Lane::Raft,
         }
     }

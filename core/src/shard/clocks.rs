@@ -29,6 +29,9 @@ impl Reading {
 #[derive(Clone, Debug)]
 pub(super) struct Clocks {
     own: Reading,
+    /// The part of a millisecond that the local clock showed beyond `own`. Without it, the shards of one machine would
+    /// disagree for that long on whether a value has expired.
+    fraction: Duration,
     /// The start of the process, or the last jump of its clock.
     steady_since: Time,
     others: SortedMap<NodeId, Reading>,
@@ -39,19 +42,27 @@ pub(super) struct Clocks {
 
 impl Clocks {
     pub(super) fn new(now: Time) -> Self {
-        Self { own: Reading(now, WallTime::default()), steady_since: now, others: SortedMap::new(), correction_ms: 0 }
+        Self {
+            own: Reading(now, WallTime::default()),
+            fraction: Duration::ZERO,
+            steady_since: now,
+            others: SortedMap::new(),
+            correction_ms: 0,
+        }
     }
 
     /// Returns this node's wall-clock time.
     pub(super) fn wall(&self, now: Time) -> WallTime {
-        self.own.at(now)
+        self.own.at(now + self.fraction)
     }
 
     /// Records a reading of the local clock, and returns true if it has jumped. A jump discards the other members'
     /// reports, because a time server may have stepped their clocks too.
-    pub(super) fn set(&mut self, now: Time, wall: WallTime) -> bool {
+    pub(super) fn set(&mut self, now: Time, since_epoch: Duration) -> bool {
+        let wall = WallTime::default().after(since_epoch);
         let has_jumped = is_far(self.wall(now).0.abs_diff(wall.0));
         self.own = Reading(now, wall);
+        self.fraction = since_epoch.saturating_sub(wall.into());
         if has_jumped {
             self.steady_since = now;
             self.others.clear();
@@ -125,6 +136,10 @@ impl Clocks {
         WallTime(self.wall(now).0.saturating_add_signed(self.correction_ms))
     }
 
+    pub(super) const fn correction_ms(&self) -> i64 {
+        self.correction_ms
+    }
+
     /// Returns the earliest time by which a member may judge expiry in a write. One that is far behind uses the median.
     pub(super) fn slowest(&self, now: Time) -> WallTime {
         let own = self.corrected(now);
@@ -161,7 +176,7 @@ mod tests {
     /// Returns the clocks of a node at noon, with reports from peers that are ahead by the given offsets.
     fn clocks(others: &[i64]) -> Clocks {
         let mut clocks = Clocks::new(Time::ZERO);
-        clocks.set(Time::ZERO, WallTime(NOON));
+        clocks.set(Time::ZERO, WallTime(NOON).into());
         for (number, ahead) in others.iter().enumerate() {
             let node = NodeId::new(&alloc::format!("n{number}")).expect("a valid name");
             clocks.note(node, Time::ZERO, WallTime(NOON.saturating_add_signed(*ahead)));
@@ -203,11 +218,21 @@ mod tests {
     }
 
     #[test]
+    fn the_time_does_not_depend_on_when_within_a_millisecond_the_clock_was_read() {
+        for read_us in [0, 1, 500, 999] {
+            let at = |us| Time::ZERO + Duration::from_micros(us);
+            let mut clocks = Clocks::new(Time::ZERO);
+            clocks.set(at(read_us), Duration::from_millis(NOON) + Duration::from_micros(read_us));
+            assert_eq!([4_999, 5_000].map(|us| clocks.wall(at(us)).0), [NOON + 4, NOON + 5], "{read_us}");
+        }
+    }
+
+    #[test]
     fn a_jump_discards_the_reports_and_restarts_the_steady_time() {
         let (mut clocks, now) = (clocks(&[0, 0]), Time::from_ms(9_000));
-        assert!(!clocks.set(now, WallTime(NOON + 30_000)));
+        assert!(!clocks.set(now, WallTime(NOON + 30_000).into()));
         assert_eq!((clocks.steady_for(now).as_secs(), clocks.is_unchecked(now, 2)), (9, false));
-        assert!(clocks.set(now, WallTime(NOON - 100_000)));
+        assert!(clocks.set(now, WallTime(NOON - 100_000).into()));
         assert_eq!((clocks.steady_for(now).as_secs(), clocks.is_unchecked(now, 2)), (0, true));
     }
 }

@@ -2,6 +2,7 @@
 
 use alloc::boxed::Box;
 use alloc::vec::Vec;
+use core::time::Duration;
 
 use crate::config::Config;
 use crate::event::Event;
@@ -12,7 +13,7 @@ use crate::message::Envelope;
 use crate::node::{NodeEvent, ShardEvent};
 use crate::request::{Reply, Request};
 use crate::storage::{Seq, StorageError};
-use crate::time::{Time, WallTime};
+use crate::time::Time;
 
 /// One input of [`super::Shard::step`].
 #[derive(Clone, Debug)]
@@ -31,6 +32,12 @@ pub enum Input {
         /// The request.
         request: Request,
     },
+    /// The client of a write has given up, or may have while this process was paused. The write is dropped unless it
+    /// has already replaced something. It still produces its [`Output::Reply`].
+    Abandoned {
+        /// The token of the request.
+        token: Token,
+    },
     /// A client request for a page of keys. It produces exactly one [`Output::Listed`].
     List {
         /// An opaque value that is returned with the page.
@@ -45,8 +52,8 @@ pub enum Input {
         /// The last durable batch.
         upto: Seq,
     },
-    /// The host's wall-clock time. Supply it before the first request, and periodically afterwards.
-    Wall(WallTime),
+    /// The host's wall-clock time since the Unix epoch. Supply it before the first request, and periodically afterwards.
+    Wall(Duration),
     /// An event from the control plane.
     Control(ShardEvent),
     /// The process is about to exit. Once the batch of this step is durable, the next process knows that the store has

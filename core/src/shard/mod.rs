@@ -41,7 +41,7 @@ use self::load_queue::{LoadQueue, Waiter};
 use self::page_queue::{PageQuery, PageQueue};
 use self::replica::{ReplicaWrite, RequestHeader};
 
-use self::requests::{Reach, Requests};
+use self::requests::{ForwardHeader, Reach, Requests};
 use self::store::Context;
 use self::store::barrier::Deferred;
 #[cfg(feature = "inspection")]
@@ -121,6 +121,7 @@ impl<S: Storage> Shard<S> {
             Input::Request { token, request } => {
                 self.requests.on_request(&mut self.context, token, request, Reach::Local);
             }
+            Input::Abandoned { token } => self.requests.on_abandoned(token),
             Input::List { token, request } => self.listings.begin(&mut self.context, token, request, Scope::Ring),
             Input::Timer => self.resume_loaded(),
             Input::Durable { upto } => self.on_durable(upto),
@@ -228,7 +229,12 @@ impl<S: Storage> Shard<S> {
     fn serve_or_wait(&mut self, from: &NodeId, slice: Slice, message: ShardMessage) -> bool {
         let context = &self.context;
         let reads = || match &message {
-            ShardMessage::Forward { .. } | ShardMessage::ForwardAnswer { .. } | ShardMessage::ChangeAnswer { .. } => {}
+            ShardMessage::Forward { .. }
+            | ShardMessage::ForwardWrite { .. }
+            | ShardMessage::ForwardAnswer { .. }
+            | ShardMessage::ChangeAnswer { .. }
+            | ShardMessage::RenewLease(_)
+            | ShardMessage::LeaseAnswer { .. } => {}
             ShardMessage::List(message) => match FeedMessage::of(message) {
                 Some((_, FeedMessage::Query(_, query))) => drop(context.peek_log(query)),
                 Some(_) => {}
@@ -269,8 +275,17 @@ impl<S: Storage> Shard<S> {
                 context.serve_hint(RequestHeader { from, request, layout }, &target, write);
             }
             ShardMessage::Forward { request, hops, body } => {
-                self.requests.on_forward(context, from, request, hops, body);
+                self.requests.on_forward(context, from, ForwardHeader::of_hop_count(request, hops), body);
             }
+            ShardMessage::ForwardWrite { request, hops, is_retransmission, in_all_regions, grant, body } => {
+                let header = ForwardHeader { request, hops, is_retransmission, in_all_regions, grant: Some(*grant) };
+                self.requests.on_forward(context, from, header, body);
+            }
+            ShardMessage::RenewLease(renewal) => {
+                let left = self.requests.renew_lease(renewal.request, context.effects.now);
+                context.send(from.clone(), slice, ShardMessage::LeaseAnswer { renewal, left });
+            }
+            ShardMessage::LeaseAnswer { renewal, left } => self.requests.on_lease_answer(context, from, renewal, left),
             ShardMessage::ForwardAnswer { request, reply } => {
                 self.requests.on_forward_response(context, from, request, *reply);
             }
@@ -470,6 +485,12 @@ impl<S: Storage> Shard<S> {
     #[must_use]
     pub fn clock_skew_ms(&self) -> i64 {
         self.context.clock_off_ms()
+    }
+
+    /// Returns the milliseconds that this shard adds to the local clock when it judges expiry: 0, unless that is far off.
+    #[must_use]
+    pub const fn clock_correction_ms(&self) -> i64 {
+        self.context.clocks.correction_ms()
     }
 
     /// Returns the wall-clock time at the last step: the last reading plus the time elapsed since.

@@ -28,6 +28,12 @@ pub enum Input {
         /// The request.
         request: StrongRequest,
     },
+    /// The client of a write has given up, or may have while this process was paused. The write is dropped unless it is
+    /// in a leader's log already. It still gets its [`Output::Reply`].
+    Abandoned {
+        /// The token of the request.
+        token: Token,
+    },
     /// The timer of the last [`Output::Wake`] has fired, or no other input is waiting. The state machine flushes the
     /// requests that it has batched. Early or spurious timers are harmless.
     Timer,

@@ -76,7 +76,12 @@ impl<S: Storage> Strong<S> {
             StrongMessage::WhoLeads => requests.leader.send_to(context, from),
             StrongMessage::Leads { group, term, leader } => self.on_leader(from, group, term, leader)?,
             StrongMessage::LeadsNot { term } => requests.on_not_leader(now, replica, from, term),
-            StrongMessage::Ask { request, body } => self.on_request(Caller::Node(from.clone(), request), *body),
+            StrongMessage::Ask { request, body } => self.on_request(Caller::Node(from.clone(), request), None, *body),
+            StrongMessage::ForwardWrite { grant, body } => {
+                self.on_request(Caller::Node(from.clone(), grant.request), Some(grant), *body);
+            }
+            StrongMessage::RenewLease(renewal) => requests.on_renewal(context, from, renewal),
+            StrongMessage::LeaseAnswer { renewal, left } => requests.on_lease_answer(now, from, renewal, left),
             StrongMessage::Answer { request, reply } => requests.on_response(context, request, *reply),
             StrongMessage::ReadIndex { request } => {
                 requests.on_read_index_request(context, replica, from.clone(), request);

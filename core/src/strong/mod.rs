@@ -49,6 +49,7 @@ pub use self::state_machine::key_of;
 pub use self::state_machine::model;
 pub use self::status::{RaftMemberStatus, StrongStatus};
 use crate::effects::Outputs;
+use crate::lease::Grant;
 use crate::node::StartError;
 use crate::prefetch::{POLL_INTERVAL, Prefetch, Prefetcher};
 use crate::raft::RaftSettings;
@@ -160,7 +161,8 @@ impl<S: Storage> Strong<S> {
         let now = self.context.now();
         match input {
             Input::Message { from, envelope } => self.on_message(&from, envelope)?,
-            Input::Request { token, request } => self.on_request(Caller::Client(token), request),
+            Input::Request { token, request } => self.on_request(Caller::Client(token), None, request),
+            Input::Abandoned { token } => self.requests.pending.revoke_lease(token),
             Input::Timer if self.context.routing.is_some() => self.on_time()?,
             Input::Timer => {}
             Input::Durable { upto } => {
@@ -181,9 +183,9 @@ impl<S: Storage> Strong<S> {
         Ok(())
     }
 
-    fn on_request(&mut self, caller: Caller, request: StrongRequest) {
+    fn on_request(&mut self, caller: Caller, grant: Option<Grant>, request: StrongRequest) {
         let (replica, is_unreadable) = (self.membership.replica(), self.membership.unreadable().is_some());
-        self.requests.on_request(&mut self.context, replica, is_unreadable, caller, request);
+        self.requests.on_request(&mut self.context, replica, is_unreadable, caller, grant, request);
     }
 
     fn on_time(&mut self) -> Result<(), StorageError> {

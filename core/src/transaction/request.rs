@@ -264,6 +264,9 @@ pub enum StrongError {
         /// The corrupt key, if known.
         key: Option<StrongKey>,
     },
+    /// The write was dropped, because its client may have given up. Nothing was changed.
+    #[error("{}", crate::error::ABANDONED)]
+    Abandoned,
 }
 
 fn corruption(key: Option<&StrongKey>) -> String {
@@ -286,7 +289,7 @@ impl StrongError {
         match self {
             Self::Transaction(error) if error.is_too_large() => "too_large",
             Self::Transaction(_) => "invalid_argument",
-            Self::NotFounded { .. } => "not_ready",
+            Self::NotFounded { .. } | Self::Abandoned => "not_ready",
             Self::NoMajority { .. } => "quorum_not_met",
             Self::Compacted { .. } => "compacted",
             Self::Future { .. } => "future_revision",
@@ -301,6 +304,9 @@ impl StrongError {
     /// Returns whether the same request may succeed later.
     #[must_use]
     pub const fn is_retryable(&self) -> bool {
-        matches!(self, Self::NotFounded { .. } | Self::NoMajority { .. } | Self::Full | Self::Overloaded)
+        matches!(
+            self,
+            Self::NotFounded { .. } | Self::NoMajority { .. } | Self::Full | Self::Overloaded | Self::Abandoned
+        )
     }
 }

@@ -50,6 +50,7 @@ impl Family {
             | MessageKind::Forward
             | MessageKind::ForwardAnswer
             | MessageKind::StrongRequest
+            | MessageKind::Lease
             | MessageKind::StrongAnswer => Self::Client,
             MessageKind::Write | MessageKind::WriteAnswer | MessageKind::Read | MessageKind::ReadAnswer => Self::Copy,
             MessageKind::AppendEntries

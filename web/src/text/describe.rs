@@ -90,6 +90,7 @@ pub(crate) const fn message(kind: MessageKind) -> &'static str {
         MessageKind::Snapshot => "a snapshot chunk",
         MessageKind::StrongRequest => "a forwarded strong request",
         MessageKind::StrongAnswer => "a forwarded strong response",
+        MessageKind::Lease => "a check that the client of a write still waits",
     }
 }
 

@@ -95,7 +95,7 @@ impl Cluster {
         let shard = Shard::start(self.now, start, MemoryStore::default()).expect("an empty store");
         self.processes.push(Process { node, shard, node_wake: self.now, shard_wake: self.now });
         self.by_name.insert(name, index);
-        self.step(index, Input::Shard(shard::Input::Wall(wall)));
+        self.step(index, Input::Shard(shard::Input::Wall(wall.into())));
     }
 
     fn tick(&mut self) {

@@ -98,7 +98,7 @@ impl Owners {
             issuers: BTreeMap::new(),
         };
         if self.shards[usize::from(node)].routing().is_none() {
-            self.step(node, Input::Wall(WallTime(self.now)));
+            self.step(node, Input::Wall(WallTime(self.now).into()));
         }
         self.step(node, Input::Control(ShardEvent(ToShard::RoutingSnapshot(Arc::new(routing)))));
     }

@@ -175,6 +175,7 @@ fn lost(to: &NodeId, message: MessageKind, reason: LossReason) -> Option<String>
         MessageKind::Read => "a read request",
         MessageKind::ReadAnswer => "a read response",
         MessageKind::Forward | MessageKind::ForwardAnswer => "a forwarded request",
+        MessageKind::Lease => "a lease renewal",
         MessageKind::Hint | MessageKind::HandOff => "a hint",
         MessageKind::Repair => "a repair",
         _ => return None,

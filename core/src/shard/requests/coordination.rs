@@ -12,6 +12,7 @@ use crate::config::Replication;
 use crate::error::{FallbackNode, RequestError};
 use crate::event::{EventId, OperationKind};
 use crate::id::{NodeId, RequestId, Token};
+use crate::lease::Lease;
 use crate::limits;
 use crate::planted::{Planted, planted};
 use crate::request::{Operation, Quorum, Request};
@@ -33,6 +34,7 @@ pub(super) enum Origin {
 pub(super) struct Coordination {
     pub(super) id: RequestId,
     pub(super) origin: Origin,
+    pub(super) lease: Lease,
     pub(super) request: Request,
     pub(super) reach: Reach,
     /// The trace event that all work for the request is attributed to.
@@ -89,6 +91,7 @@ pub(super) enum Confirmation {
 #[derive(Clone, Debug)]
 pub(super) struct CombinedChange {
     pub(super) origin: Origin,
+    pub(super) lease: Lease,
     pub(super) request: Request,
     pub(super) cause: Option<EventId>,
 }
@@ -112,6 +115,8 @@ pub(super) enum Stage {
     Forwarded(Box<Forwarded>),
     /// Waiting for replicas to respond to a read, or to the read before a write.
     Reading(Box<Round>),
+    /// Waiting until `due` for confirmations that the clients of the write still wait. `seen` is the result of its read.
+    Renewing { seen: Option<SiblingSet>, due: Time },
     /// Waiting for a lease of dots.
     Leasing { seen: Option<SiblingSet> },
     /// Waiting for replicas to acknowledge the write.
@@ -159,6 +164,10 @@ pub(super) struct Forwarded {
     pub(super) retry: Retry,
     /// The error from one node, held back while another may still succeed.
     pub(super) deferred_error: Option<RequestError>,
+    /// True if this node could coordinate it, and has forwarded it only so that one owner orders the changes of its key.
+    pub(super) is_for_order: bool,
+    /// True while no node has held a lease for the write, so that it has not taken effect.
+    pub(super) is_withheld: bool,
 }
 
 impl Forwarded {
@@ -168,10 +177,18 @@ impl Forwarded {
 }
 
 impl Coordination {
-    pub(super) fn new(id: RequestId, origin: Origin, request: Request, cause: Option<EventId>, deadline: Time) -> Self {
+    pub(super) fn new(
+        id: RequestId,
+        origin: Origin,
+        lease: Lease,
+        request: Request,
+        cause: Option<EventId>,
+        deadline: Time,
+    ) -> Self {
         Self {
             id,
             origin,
+            lease,
             value_bytes: request.value_bytes(),
             request,
             reach: Reach::Local,
@@ -237,12 +254,25 @@ impl Coordination {
         }
     }
 
+    /// Returns the smaller quorum for which the read before a write settles, if too few nodes respond. A client that
+    /// accepts `w` copies has chosen availability. Only a delete without a context still needs R, because it would
+    /// otherwise succeed and leave the value.
+    pub(super) fn reduced_pre_read(&self, usual: Requirements) -> Option<Requirements> {
+        let w = self.requirements().votes?;
+        let is_blind_delete = self.request.kind() == OperationKind::Delete && self.context.is_none();
+        let is_reducible = usual.kind == RoundKind::ReadBeforeWrite && !is_blind_delete && Some(w) < usual.votes;
+        is_reducible.then_some(Requirements { votes: Some(w), primaries: usual.primaries.min(w), ..usual })
+    }
+
     pub(super) const fn round(&mut self) -> Option<&mut Round> {
         match &mut self.stage {
             Stage::Reading(round) | Stage::Writing { round, .. } => Some(round),
-            Stage::CheckingClock | Stage::Queued | Stage::Forwarded(_) | Stage::Leasing { .. } | Stage::Finished => {
-                None
-            }
+            Stage::CheckingClock
+            | Stage::Queued
+            | Stage::Forwarded(_)
+            | Stage::Renewing { .. }
+            | Stage::Leasing { .. }
+            | Stage::Finished => None,
         }
     }
 
@@ -250,9 +280,12 @@ impl Coordination {
     pub(super) const fn is_replied(&self) -> bool {
         match &self.stage {
             Stage::Reading(round) | Stage::Writing { round, .. } => round.replied,
-            Stage::CheckingClock | Stage::Queued | Stage::Forwarded(_) | Stage::Leasing { .. } | Stage::Finished => {
-                false
-            }
+            Stage::CheckingClock
+            | Stage::Queued
+            | Stage::Forwarded(_)
+            | Stage::Renewing { .. }
+            | Stage::Leasing { .. }
+            | Stage::Finished => false,
         }
     }
 }

@@ -89,6 +89,18 @@ impl<S: Storage> Coordinator<'_, S> {
         false
     }
 
+    /// Returns true if a read must wait for the other members' clocks, because it has found an expired value with a clock
+    /// that has just started or jumped.
+    pub(super) fn doubts_expiry(&self) -> bool {
+        let Stage::Reading(round) = &self.operation.stage else { return false };
+        let has_expired = |set: &SiblingSet| {
+            set.live().filter_map(|(_, version)| version.value.expires_at()).any(|at| at <= round.expiry_check_time)
+        };
+        self.operation.request.operation == Operation::Get
+            && round.sets().any(has_expired)
+            && self.context.is_clock_unchecked()
+    }
+
     /// Returns the error for a write that may be stored, but cannot be acknowledged.
     pub(super) fn unknown_outcome(&self) -> RequestError {
         RequestError::Timeout { coordinator: self.routing.me.clone() }
@@ -98,6 +110,9 @@ impl<S: Storage> Coordinator<'_, S> {
     pub(super) fn route(&mut self) {
         if !self.routing.rings.will_own(&self.routing.me, self.position()) {
             return self.forward_request();
+        }
+        if self.has_earlier_owner() {
+            return self.forward_to_earlier_owner();
         }
         let (request, context) = (&self.operation.request, &*self.context);
         // A read need not wait for the local replica, because the others may make up its quorum.
@@ -148,6 +163,7 @@ impl<S: Storage> Coordinator<'_, S> {
         match self.operation.stage {
             Stage::Forwarded(_) => self.forward_on_time(),
             Stage::Reading(_) | Stage::Writing { .. } => self.round_on_time(),
+            Stage::Renewing { .. } => self.renew_leases(),
             Stage::CheckingClock | Stage::Queued | Stage::Leasing { .. } | Stage::Finished => {}
         }
         self.reschedule();
@@ -158,6 +174,7 @@ impl<S: Storage> Coordinator<'_, S> {
             Stage::Forwarded(_) => self.forward_timed_out(),
             Stage::CheckingClock => self.end(Err(RequestError::NotReady { reason: String::from(clocks::UNCHECKED) })),
             Stage::Queued | Stage::Leasing { .. } => self.end(Err(RequestError::Overloaded)),
+            Stage::Renewing { .. } => self.end(Err(RequestError::Abandoned)),
             Stage::Reading(_) | Stage::Writing { .. } => self.fail_quorum(),
             Stage::Finished => {}
         }
@@ -173,7 +190,7 @@ impl<S: Storage> Coordinator<'_, S> {
                 self.close();
             }
             Stage::Reading(_) | Stage::Writing { .. } => self.fail_quorum(),
-            Stage::CheckingClock | Stage::Queued | Stage::Leasing { .. } => {
+            Stage::CheckingClock | Stage::Queued | Stage::Renewing { .. } | Stage::Leasing { .. } => {
                 let reason = String::from("it is entering another cluster");
                 self.end(Err(RequestError::NotReady { reason }));
             }
@@ -189,6 +206,7 @@ impl<S: Storage> Coordinator<'_, S> {
         let stage_due = match &operation.stage {
             Stage::Reading(round) | Stage::Writing { round, .. } => Some(round.due(view, now)),
             Stage::Forwarded(forwarded) => Some(forwarded.due()),
+            Stage::Renewing { due, .. } => Some(*due),
             Stage::CheckingClock | Stage::Queued | Stage::Leasing { .. } => None,
             Stage::Finished => return,
         };

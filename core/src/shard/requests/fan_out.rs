@@ -52,6 +52,10 @@ impl<S: Storage> Coordinator<'_, S> {
     /// Mints the write's dot, stores the write locally and replicates it to the other owners. `seen` is the result of
     /// the preceding read, if any.
     pub(super) fn begin_writing(&mut self, seen: Option<SiblingSet>) {
+        // Checked after the read, so that what it found was written before any client gave up.
+        if !self.holds_leases() {
+            return self.begin_renewing(seen);
+        }
         let is_change = self.operation.request.change().is_some();
         match if is_change { self.mint_changes(seen.as_ref()) } else { self.mint(seen.as_ref()) } {
             Ok(Minted::Nothing) => {
@@ -126,7 +130,7 @@ impl<S: Storage> Coordinator<'_, S> {
     }
 
     /// Moves the request to its next stage. Late responses to the previous round are ignored from then on.
-    fn enter(&mut self, stage: Stage) {
+    pub(super) fn enter(&mut self, stage: Stage) {
         if let Some(round) = self.operation.round() {
             self.shared.rounds.remove(&round.id);
         }
@@ -195,7 +199,7 @@ impl<S: Storage> Coordinator<'_, S> {
         let now = self.context.effects.now;
         let (result, is_local) = (self.strip_stale_hints(from, result), self.operation.reach == Reach::Local);
         let Some(round) = self.operation.round() else { return };
-        round.expiry_check_time = self.context.wall_now();
+        round.expiry_check_time = self.context.expiry_clock();
         match result {
             Ok(ReplicaResponse::Holds { set, synced }) if !round.is_write() => {
                 let took = round.waited_for(from, now).filter(|_| *from != self.routing.me && is_local);
@@ -401,7 +405,7 @@ impl<S: Storage> Coordinator<'_, S> {
             }
             return;
         }
-        if state == QuorumState::Met && !self.confirm_expiry() {
+        if state == QuorumState::Met && (self.doubts_expiry() || !self.confirm_expiry()) {
             return;
         }
         // Without a GC watermark, this node cannot tell whether a fallback's hints are dead.
@@ -419,7 +423,10 @@ impl<S: Storage> Coordinator<'_, S> {
                 }
             }
             QuorumState::Pending => {}
-            QuorumState::Missed => self.fail_quorum(),
+            QuorumState::Missed => match self.reduce_pre_read() {
+                true => self.evaluate(),
+                false => self.fail_quorum(),
+            },
             QuorumState::Met if reading_for_write => {
                 let seen = if needs_owners { round.merged_by_owners() } else { round.merged() };
                 self.operation.read_fallbacks = round.voting_fallbacks();
@@ -452,7 +459,12 @@ impl<S: Storage> Coordinator<'_, S> {
             }
             Stage::Forwarded(_) => self.fail_over_forward(),
             Stage::CheckingClock => self.begin(),
-            Stage::Reading(_) | Stage::Writing { .. } | Stage::Queued | Stage::Leasing { .. } | Stage::Finished => {}
+            Stage::Reading(_)
+            | Stage::Writing { .. }
+            | Stage::Queued
+            | Stage::Renewing { .. }
+            | Stage::Leasing { .. }
+            | Stage::Finished => {}
         }
     }
 
@@ -477,9 +489,21 @@ impl<S: Storage> Coordinator<'_, S> {
         if round.retry.is_due(now, transfer_time) {
             let silent: Vec<NodeId> = round.waiting(view).cloned().collect();
             silent.into_iter().for_each(|node| self.context.notify_control_plane(FromShard::NoResponse(node)));
-            return if self.is_confirming() { self.end_confirming(false) } else { self.send_round() };
+            if self.is_confirming() {
+                return self.end_confirming(false);
+            }
+            self.reduce_pre_read();
+            return self.send_round();
         }
         self.advance();
+    }
+
+    /// Lowers the quorum of the read before a write to the client's `w`. Returns false if that changes nothing.
+    fn reduce_pre_read(&mut self) -> bool {
+        let Stage::Reading(round) = &self.operation.stage else { return false };
+        let Some(reduced) = self.operation.reduced_pre_read(round.requirements) else { return false };
+        self.operation.round().into_iter().for_each(|round| round.requirements = reduced);
+        true
     }
 }
 
@@ -505,9 +529,12 @@ impl Coordination {
                     None => ShardMessage::Write { request, layout, key, set, fresh },
                 })
             }
-            Stage::CheckingClock | Stage::Queued | Stage::Forwarded(_) | Stage::Leasing { .. } | Stage::Finished => {
-                None
-            }
+            Stage::CheckingClock
+            | Stage::Queued
+            | Stage::Forwarded(_)
+            | Stage::Renewing { .. }
+            | Stage::Leasing { .. }
+            | Stage::Finished => None,
         }
     }
 }

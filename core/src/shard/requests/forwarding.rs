@@ -1,5 +1,5 @@
-//! Forwards requests to an owner if this node does not own their key or has a full disk, and relays the reply. It never
-//! coordinates a request itself.
+//! Forwards requests to an owner if this node does not own their key, has a full disk or is not the first owner that
+//! `ordering` wants, and relays the reply. It never coordinates a request itself.
 //!
 //! An unanswered request is retransmitted to the same node under the same id, which that node uses for deduplication. A
 //! slow read is also hedged to another owner, and the first response wins. A write goes to a second node only if it has
@@ -27,6 +27,7 @@ use crate::error::RequestError;
 use crate::event::{EventKind, OperationKind};
 use crate::hash::Position;
 use crate::id::{NodeId, RequestId};
+use crate::lease::Grant;
 use crate::limits;
 use crate::message::ShardMessage;
 use crate::node::FromShard;
@@ -42,9 +43,36 @@ const FORWARD_RETRY: Duration = Duration::from_millis(500);
 /// The hop count that marks a retransmission under the same id. A first attempt never has it.
 const RETRANSMISSION: u8 = 0;
 /// The bit of the hop count that marks a request for all regions.
-pub(super) const ALL_REGIONS: u8 = 1 << 7;
+const ALL_REGIONS: u8 = 1 << 7;
 /// The time for which an unresponsive owner is chosen last.
 pub(super) const UNRESPONSIVE_PENALTY: Duration = Duration::from_secs(2);
+
+/// What a forwarded request says about itself.
+pub(in crate::shard) struct ForwardHeader {
+    pub(in crate::shard) request: RequestId,
+    pub(in crate::shard) hops: u8,
+    pub(in crate::shard) is_retransmission: bool,
+    pub(in crate::shard) in_all_regions: bool,
+    pub(in crate::shard) grant: Option<Grant>,
+}
+
+impl ForwardHeader {
+    /// Decodes the hop count of [`ShardMessage::Forward`].
+    pub(in crate::shard) fn of_hop_count(request: RequestId, count: u8) -> Self {
+        let hops = count & !ALL_REGIONS;
+        let is_retransmission = hops == RETRANSMISSION;
+        Self { request, hops: hops.max(1), is_retransmission, in_all_regions: count & ALL_REGIONS != 0, grant: None }
+    }
+
+    fn into_message(self, body: Request) -> ShardMessage {
+        let Self { request, hops, is_retransmission, in_all_regions, grant } = self;
+        if let Some(grant) = grant.map(Box::new) {
+            return ShardMessage::ForwardWrite { request, hops, is_retransmission, in_all_regions, grant, body };
+        }
+        let hops = if is_retransmission { RETRANSMISSION } else { hops };
+        ShardMessage::Forward { request, hops: if in_all_regions { hops | ALL_REGIONS } else { hops }, body }
+    }
+}
 
 impl<S: Storage> Coordinator<'_, S> {
     fn first_target(&self) -> Option<NodeId> {
@@ -61,9 +89,9 @@ impl<S: Storage> Coordinator<'_, S> {
     pub(super) fn forward_with_combined(&mut self) {
         self.dequeue();
         self.operation.applied.clear();
-        for CombinedChange { origin, request, cause } in core::mem::take(&mut self.operation.combined) {
+        for CombinedChange { origin, lease, request, cause } in core::mem::take(&mut self.operation.combined) {
             let id = self.context.next_request_id();
-            let change = Coordination::new(id, origin, request, cause, self.operation.deadline);
+            let change = Coordination::new(id, origin, lease, request, cause, self.operation.deadline);
             self.shared.to_forward.push(Coordination { reach: self.operation.reach, ..change });
         }
         self.forward_request();
@@ -88,6 +116,8 @@ impl<S: Storage> Coordinator<'_, S> {
             hedge_at: hedge_delay.map(|hedge_delay| now + hedge_delay + transfer_time),
             retry: Retry::new(now, FORWARD_RETRY, transfer_time),
             deferred_error: None,
+            is_for_order: false,
+            is_withheld: false,
         };
         self.operation.stage = Stage::Forwarded(Box::new(forwarded));
         self.forward_to(to);
@@ -112,18 +142,23 @@ impl<S: Storage> Coordinator<'_, S> {
             is_repeated && matches!(self.operation.request.operation, Operation::Write { request_key: Some(_), .. });
         let operation = &*self.operation;
         let hops = match operation.origin {
-            _ if is_retransmission => RETRANSMISSION,
             Origin::Client(_) => 1,
             Origin::Peer { hops, .. } => hops.saturating_add(1),
         };
+        let cluster_version = self.routing.rings.layout().cluster_version();
         // An earlier release would not understand it. Its cluster has only one region.
-        let has_regions = self.routing.rings.layout().cluster_version() >= ClusterVersion::REGIONS;
-        let hops = if operation.reach == Reach::AllRegions && has_regions { hops | ALL_REGIONS } else { hops };
+        let in_all_regions = operation.reach == Reach::AllRegions && cluster_version >= ClusterVersion::REGIONS;
+        let has_lease =
+            operation.request.kind() != OperationKind::Get && cluster_version >= ClusterVersion::KEPT_WRITES;
+        let grant = match has_lease {
+            true => operation.lease.grant(&self.routing.me, operation.id, now, self.context.wall_now()),
+            false => None,
+        };
+        let header = ForwardHeader { request: operation.id, hops, is_retransmission, in_all_regions, grant };
         let mut body = operation.request.clone();
         body.timeout = Some(operation.deadline.since(now).max(Duration::from_millis(1)));
         self.context.effects.cause = operation.cause;
-        let (slice, request) = (Position::of(&body.key).slice(), operation.id);
-        self.context.send_for(body.trace, to, slice, ShardMessage::Forward { request, hops, body });
+        self.context.send_for(body.trace, to, self.position().slice(), header.into_message(body));
     }
 
     pub(super) fn on_forward_response(&mut self, from: &NodeId, reply: Reply) {
@@ -139,7 +174,16 @@ impl<S: Storage> Coordinator<'_, S> {
         }
         forwarded.awaiting.retain(|node| node != from);
         self.shared.unresponsive_until.remove(from);
+        if forwarded.is_for_order {
+            self.shared.responded_at.insert(from.clone(), now);
+        }
         match reply {
+            // The order is not worth a failure that this node may not have.
+            Err(RequestError::NotReady { .. } | RequestError::Abandoned)
+                if forwarded.is_for_order && !self.operation.lease.is_revoked() =>
+            {
+                self.take_back();
+            }
             // Another node may still succeed.
             Err(error) if !forwarded.awaiting.is_empty() => forwarded.deferred_error = Some(error),
             reply => self.end(reply),
@@ -177,6 +221,10 @@ impl<S: Storage> Coordinator<'_, S> {
     pub(super) fn fail_over_forward(&mut self) {
         let (down, now, is_idempotent) = (&self.routing.down, self.context.effects.now, self.is_idempotent());
         let Stage::Forwarded(forwarded) = &mut self.operation.stage else { return };
+        let is_overdue = forwarded.retry.at <= now || forwarded.awaiting.iter().all(|node| down.contains(node));
+        if forwarded.is_withheld && is_overdue {
+            return self.take_back();
+        }
         if !is_idempotent && forwarded.tried.values().all(|sent_at| now < *sent_at + FORWARD_RETRY) {
             return;
         }
@@ -215,19 +263,21 @@ impl<S: Storage> Coordinator<'_, S> {
         }
     }
 
-    /// Returns the first other owner that is up and has not been tried. The sender of the request, an owner that was
-    /// recently unresponsive, or one whose clock is far ahead and would expire values early, is a last resort.
+    /// Returns the first other owner that is up and has not been tried. The sender of the request comes last.
     fn next_owner(&self, tried: &SortedMap<NodeId, Time>) -> Option<NodeId> {
-        let (routing, now) = (self.routing, self.context.effects.now);
+        let routing = self.routing;
         let primaries = routing.rings.ring().preference_list(self.position()).primaries();
         let candidates = primaries
             .iter()
             .filter(|node| **node != routing.me && !routing.down.contains(*node) && !tried.contains_key(node));
         let is_sender = |owner: &NodeId| matches!(&self.operation.origin, Origin::Peer { node, .. } if node == owner);
-        let is_ahead = |node: &NodeId| self.context.clocks.is_ahead(node, now);
-        candidates
-            .min_by_key(|node| (is_sender(node), self.shared.is_unresponsive(node, now) || is_ahead(node)))
-            .cloned()
+        candidates.min_by_key(|node| (is_sender(node), self.is_last_resort(node))).cloned()
+    }
+
+    /// Returns true if an owner was recently unresponsive, or its clock is far ahead and would expire values early.
+    pub(super) fn is_last_resort(&self, owner: &NodeId) -> bool {
+        let now = self.context.effects.now;
+        self.shared.is_unresponsive(owner, now) || self.context.clocks.is_ahead(owner, now)
     }
 }
 
@@ -241,10 +291,10 @@ impl SharedState {
         &mut self,
         context: &mut Context<S>,
         from: &NodeId,
-        request: RequestId,
-        hops: u8,
+        header: &ForwardHeader,
         body: &Request,
     ) -> bool {
+        let request = header.request;
         let arrival = Arrival {
             from: from.clone(),
             request,
@@ -253,7 +303,7 @@ impl SharedState {
                 Operation::Write { request_key: Some(_), .. } => Idempotence::Idempotent,
                 Operation::Write { request_key: None, .. } | Operation::Change { .. } => Idempotence::Write,
             },
-            is_retransmission: hops == RETRANSMISSION,
+            is_retransmission: header.is_retransmission,
             timeout: body.timeout.unwrap_or(limits::TIMEOUT_MAX).min(limits::TIMEOUT_MAX),
         };
         planted!(context.bugs(), RepeatForward, arrival = Arrival { is_retransmission: false, ..arrival });

@@ -73,7 +73,7 @@ impl<S: Storage> Coordinator<'_, S> {
         let is_rewrite = replacing.is_some();
         let mut replaces = self.replaced_versions(&set, seen.as_deref(), replacing);
         let parts = self.replace_parts(&mut set, &mut replaces, is_rewrite)?;
-        check_siblings(&set, &replaces, self.context.has_scopes().then(|| self.context.wall_now()))?;
+        check_siblings(&set, &replaces, self.context.has_scopes().then(|| self.context.expiry_clock()))?;
         let scope = self.writes_scoped_tombstone().then(|| tombstone_scope(&set, &replaces, &parts)).flatten();
         let proposed = self.operation.proposal.as_ref().map(|proposal| proposal.fresh);
         let fresh = proposed.map_or_else(|| self.next_dot(&set, &replaces), Ok)?;

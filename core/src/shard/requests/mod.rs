@@ -13,8 +13,10 @@ mod fan_out;
 mod forwarded_writes;
 mod forwarding;
 mod latency;
+mod leases;
 mod mint;
 mod optimistic_write;
+mod ordering;
 mod outcome;
 mod quorum;
 mod retry;
@@ -30,7 +32,7 @@ use core::mem;
 
 use self::coordination::{CombinedChange, Coordination, Origin, Stage};
 use self::coordinator::Coordinator;
-use self::forwarding::ALL_REGIONS;
+pub(super) use self::forwarding::ForwardHeader;
 use self::quorum::KeyRouting;
 pub(super) use self::quorum::Reach;
 use self::shared_state::SharedState;
@@ -39,10 +41,11 @@ use crate::change::Change;
 use crate::event::EventKind;
 use crate::hash::{Position, Slice};
 use crate::id::{NodeId, RequestId, Token};
+use crate::lease::Lease;
 use crate::limits;
 use crate::message::{Rejection, ReplicaResponse};
 use crate::planted::planted;
-use crate::request::{Reply, Request};
+use crate::request::{Operation, Reply, Request};
 use crate::sorted::SortedSet;
 use crate::storage::Storage;
 use crate::time::Time;
@@ -81,7 +84,9 @@ impl Requests {
     ) {
         let requested = || EventKind::Requested { operation: request.kind(), key: request.key.clone() };
         context.effects.cause = context.effects.beginning(requested);
-        self.begin(context, Origin::Client(token), request, reach);
+        let timeout = request.timeout.unwrap_or(context.start.config.request_timeout);
+        let lease = Lease::local(context.effects.now, timeout);
+        self.begin(context, Origin::Client(token), lease, request, reach);
     }
 
     /// Handles a forwarded request, which may be a retransmission.
@@ -89,18 +94,26 @@ impl Requests {
         &mut self,
         context: &mut Context<S>,
         from: &NodeId,
-        request: RequestId,
-        hops: u8,
+        header: ForwardHeader,
         body: Request,
     ) {
-        let (reach, hops) =
-            (if hops & ALL_REGIONS == 0 { Reach::Local } else { Reach::AllRegions }, hops & !ALL_REGIONS);
-        if self.shared.admit_forward(context, from, request, hops, &body) {
-            self.begin(context, Origin::Peer { node: from.clone(), request, hops: hops.max(1) }, body, reach);
+        if !self.shared.admit_forward(context, from, &header, &body) {
+            return;
         }
+        let origin = Origin::Peer { node: from.clone(), request: header.request, hops: header.hops };
+        let lease = Lease::forwarded(header.grant, context.effects.now, context.wall_now());
+        let reach = if header.in_all_regions { Reach::AllRegions } else { Reach::Local };
+        self.begin(context, origin, lease, body, reach);
     }
 
-    fn begin<S: Storage>(&mut self, context: &mut Context<S>, origin: Origin, request: Request, reach: Reach) {
+    fn begin<S: Storage>(
+        &mut self,
+        context: &mut Context<S>,
+        origin: Origin,
+        lease: Lease,
+        request: Request,
+        reach: Reach,
+    ) {
         self.free_capacity(context, request.value_bytes());
         let has_capacity = self.has_capacity(request.value_bytes());
         planted!(
@@ -121,7 +134,7 @@ impl Requests {
         let operation = Box::new(Coordination {
             context: seen,
             reach,
-            ..Coordination::new(id, origin, request, context.effects.cause, deadline)
+            ..Coordination::new(id, origin, lease, request, context.effects.cause, deadline)
         });
         self.shared.open(&operation);
         self.operations.insert(id, operation);
@@ -168,15 +181,24 @@ impl Requests {
             self.operations.remove(&id);
         }
         for operation in mem::take(&mut self.shared.to_forward) {
-            let id = operation.id;
-            self.shared.open(&operation);
-            self.operations.insert(id, Box::new(operation));
-            self.forward(context, id);
+            self.reopen(context, operation, |coordinator| coordinator.forward_request());
+        }
+        if let Some(operation) = self.shared.to_route.take() {
+            self.reopen(context, *operation, |coordinator| coordinator.route());
         }
     }
 
-    fn forward<S: Storage>(&mut self, context: &mut Context<S>, id: RequestId) {
-        self.with_coordinator(context, id, |coordinator| coordinator.forward_request());
+    /// Continues a request under the new id that it has been given.
+    fn reopen<S: Storage>(
+        &mut self,
+        context: &mut Context<S>,
+        operation: Coordination,
+        work: fn(&mut Coordinator<'_, S>),
+    ) {
+        let id = operation.id;
+        self.shared.open(&operation);
+        self.operations.insert(id, Box::new(operation));
+        self.with_coordinator(context, id, work);
     }
 
     /// Calls [`Self::with_coordinator`] for each selected in-flight request in turn.
@@ -236,7 +258,12 @@ impl Requests {
             self.shared.withdraw_second(&next);
             let head = self.operations.get_mut(&id).expect("it was just found");
             head.value_bytes += next.value_bytes;
-            head.combined.push(CombinedChange { origin: next.origin, request: next.request, cause: next.cause });
+            head.combined.push(CombinedChange {
+                origin: next.origin,
+                lease: next.lease,
+                request: next.request,
+                cause: next.cause,
+            });
         }
     }
 
@@ -275,7 +302,9 @@ impl Requests {
     pub(super) fn on_clock_report<S: Storage>(&mut self, context: &mut Context<S>) {
         let waits = |operation: &Coordination| matches!(operation.stage, Stage::CheckingClock);
         self.with_each(context, waits, |coordinator| coordinator.begin());
-        self.with_each(context, |operation| operation.has_unchecked_expiry, |coordinator| coordinator.evaluate());
+        let may_wait =
+            |operation: &Coordination| operation.has_unchecked_expiry || operation.request.operation == Operation::Get;
+        self.with_each(context, may_wait, |coordinator| coordinator.evaluate());
     }
 
     /// Retries the writes that are waiting for dots in the given slices.

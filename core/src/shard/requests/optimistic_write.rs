@@ -65,6 +65,7 @@ impl<S: Storage> Coordinator<'_, S> {
             && self.context.is_synced_under(slice, routing.rings.reads_under(slice))
             && self.context.accepts_proposals(slice)
             && !self.operation.has_unchecked_expiry
+            && self.holds_leases()
             && !self.writes_scoped_tombstone()
     }
 

@@ -15,6 +15,7 @@ use crate::error::RequestError;
 use crate::event::{EventKind, OperationKind};
 use crate::hash::Position;
 use crate::id::{Key, NodeId, RequestId};
+use crate::lease::Renewals;
 use crate::limits;
 use crate::message::ShardMessage;
 use crate::planted::planted;
@@ -45,6 +46,11 @@ pub(super) struct SharedState {
     pub(super) forwarded: ForwardedWrites,
     /// Changes that were combined with one that has just been forwarded, and must follow it.
     pub(super) to_forward: Vec<Coordination>,
+    /// A change that has just been taken back from its first owner, and must be routed again.
+    pub(super) to_route: Option<Box<Coordination>>,
+    /// The time of each owner's last response to a forwarded request.
+    pub(super) responded_at: SortedMap<NodeId, Time>,
+    pub(super) renewals: Renewals,
     /// Owners that did not respond to a request, and until when they are deprioritised.
     pub(super) unresponsive_until: SortedMap<NodeId, Time>,
     pub(super) replica_latency: Latency,

@@ -147,8 +147,8 @@ impl<S: Storage> Context<S> {
         self.issuers.contains(slice)
     }
 
-    pub(in crate::shard) fn set_wall(&mut self, wall: WallTime) {
-        if self.clocks.set(self.effects.now, wall) {
+    pub(in crate::shard) fn set_wall(&mut self, since_epoch: core::time::Duration) {
+        if self.clocks.set(self.effects.now, since_epoch) {
             self.queue_task(Task::ClockJumped);
         }
     }

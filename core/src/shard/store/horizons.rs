@@ -63,7 +63,12 @@ impl<S: Storage> Context<S> {
         slice: Slice,
         sets: impl IntoIterator<Item = &'a SiblingSet>,
     ) -> WallTime {
-        self.wall_now().max(self.horizon_of(slice, sets))
+        self.expiry_clock().max(self.horizon_of(slice, sets))
+    }
+
+    /// Returns the time by which requests judge expiry: the local clock, or the members' median if that is far off.
+    pub(in crate::shard) fn expiry_clock(&self) -> WallTime {
+        self.clocks.corrected(self.effects.now)
     }
 
     /// Returns true if the cluster version supports expiry.

@@ -315,7 +315,7 @@ impl<S: Storage> Context<S> {
     pub(in crate::shard) fn sibling_count(&self, set: &SiblingSet) -> usize {
         match set.value_count() {
             count @ ..2 => count,
-            count => count.min(set.clone().resolved(self.wall_now(), false).value_count()),
+            count => count.min(set.clone().resolved(self.expiry_clock(), false).value_count()),
         }
     }
 

@@ -10,13 +10,13 @@ use crate::rng::Rng;
 
 const THREE: [&str; 3] = ["a", "b", "c"];
 
-fn with_strategy(names: &[&str], strategy: Strategy) -> (Cluster, Key) {
+pub(super) fn with_strategy(names: &[&str], strategy: Strategy) -> (Cluster, Key) {
     let strategies = Strategies::new([(String::new(), strategy)]).expect("one prefix");
     start_with(names, Config { cluster: ClusterConfig { strategies, ..ClusterConfig::default() }, ..Config::default() })
 }
 
 /// Parses a request, such as `add 3`, `insert milk eggs`, `set name 1`, `remove milk`, `put 5 ttl 9` or `expire 9`.
-fn parse(key: &Key, line: &str) -> Request {
+pub(super) fn parse(key: &Key, line: &str) -> Request {
     let (line, ttl_s) = line.split_once(" ttl ").map_or((line, None), |(line, ttl)| (line, ttl.parse().ok()));
     let (verb, rest) = line.split_once(' ').unwrap_or((line, ""));
     let (names, remove) = (|| rest.split(' ').map(Text::from).collect(), BTreeSet::new());
@@ -41,7 +41,7 @@ fn parse(key: &Key, line: &str) -> Request {
 }
 
 /// Returns the values of a reply, newest first, or its error code.
-fn shown(reply: &Reply) -> String {
+pub(super) fn shown(reply: &Reply) -> String {
     reply.as_ref().map_or_else(|error| error.code().into(), |success| texts(&success.set).join(" | "))
 }
 
@@ -346,7 +346,7 @@ fn restarts_leave_a_counter_small_and_its_contexts_exact() {
 fn a_clock_that_is_slightly_behind_revives_nothing() {
     for script in [Some("a: add 1; b: expire 60; wait 20"), None] {
         let (mut cluster, key) = start(&THREE);
-        cluster.step("b", Input::Wall(WallTime(990_000)));
+        cluster.step("b", Input::Wall(WallTime(990_000).into()));
         run(&mut cluster, &key, "wait 70; a: add 1000 ttl 2; wait 2");
         if script.is_none() {
             let context = cluster.send_request("a", get(&key)).expect("a quorum responds").context;
@@ -405,7 +405,7 @@ fn combined_changes_allocate_about_as_much_for_a_large_map_as_for_a_small_one() 
 fn one_clock_that_is_ahead_deletes_no_increment() {
     let (mut cluster, key) = start(&THREE);
     run(&mut cluster, &key, "a: add 1 ttl 600");
-    cluster.step("b", Input::Wall(WallTime(1_000_000_000)));
+    cluster.step("b", Input::Wall(WallTime(1_000_000_000).into()));
     let early = cluster.request("b", of(1, parse(&key, "add 10")));
     assert_eq!(run(&mut cluster, &key, "wait 1; b: add 100"), "101");
     assert_eq!(shown(&cluster.replies[&early]), "not_ready");

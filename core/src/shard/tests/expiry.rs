@@ -17,7 +17,7 @@ fn with_strategy(strategy: Strategy) -> (Cluster, Key) {
 
 fn set_clock(cluster: &mut Cluster, name: &str, ahead_ms: i64) {
     let wall = (BEGIN + cluster.now.as_ms()).saturating_add_signed(ahead_ms);
-    cluster.step(name, Input::Wall(WallTime(wall)));
+    cluster.step(name, Input::Wall(WallTime(wall).into()));
 }
 
 #[track_caller]
@@ -120,6 +120,17 @@ fn a_node_with_a_skewed_clock_sets_no_expiry_time() {
     }
     set_clock(&mut cluster, "a", 70_000);
     check(&mut cluster, "a", put(&key, "1"), "1");
+}
+
+#[test]
+fn a_node_whose_clock_is_far_off_reads_by_the_median() {
+    for (ahead_ms, ttl_s, expected) in [(DAY_MS, 3_600, "1"), (-900_000, 1, "absent")] {
+        let (mut cluster, key) = start(&["a", "b", "c"]);
+        check(&mut cluster, "b", with_ttl(ttl_s, put(&key, "1")), "1");
+        cluster.run(2_000);
+        set_clock(&mut cluster, "a", ahead_ms);
+        check(&mut cluster, "a", get(&key), expected);
+    }
 }
 
 #[test]

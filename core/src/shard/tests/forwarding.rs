@@ -5,7 +5,7 @@ use crate::id::RequestId;
 use crate::message::Rejection;
 
 fn is_forward(message: &ShardMessage) -> bool {
-    matches!(message, ShardMessage::Forward { .. })
+    matches!(message, ShardMessage::Forward { .. } | ShardMessage::ForwardWrite { .. })
 }
 
 #[test]

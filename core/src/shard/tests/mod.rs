@@ -9,6 +9,7 @@ mod former_owners;
 mod forwarding;
 mod hints;
 mod key_index;
+mod late_writes;
 mod listing;
 mod lost;
 mod prefetch;
@@ -271,7 +272,7 @@ impl Cluster {
         };
         let shard = Shard::start(self.now, start, disk).expect("the disk can be read");
         self.shards.insert(node(name), shard);
-        self.step(name, Input::Wall(WallTime(1_000_000)));
+        self.step(name, Input::Wall(WallTime(1_000_000).into()));
         self.publish_routing(name);
     }
 

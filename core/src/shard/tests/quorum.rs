@@ -443,3 +443,33 @@ fn a_key_that_is_corrupt_at_two_owners_can_be_replaced_while_the_third_has_a_new
         }
     }
 }
+
+#[test]
+fn a_lone_owner_accepts_puts_with_w_1_but_no_delete_without_a_context() {
+    for is_detected in [true, false] {
+        let (mut cluster, key) = start(&["a", "b", "c"]);
+        cluster.down(if is_detected { &["b", "c"] } else { &[] });
+        cluster.silent(&["b", "c"]);
+        for (request, is_accepted) in [
+            (of(1, put(&key, "1")), true),
+            (of(1, idempotent(&key, "2", 7)), true),
+            (of(1, with_ttl(60, put(&key, "3"))), true),
+            (of(1, delete(&key)), false),
+            (put(&key, "4"), false),
+        ] {
+            let reply = cluster.send_request("a", request.clone());
+            assert_eq!(reply.is_ok(), is_accepted, "{request:?}, detected: {is_detected}: {}", describe(&reply));
+        }
+    }
+}
+
+#[test]
+fn a_put_with_w_1_replaces_what_a_read_quorum_holds_while_that_responds() {
+    let (mut cluster, key) = start(&["a", "b", "c"]);
+    cluster.silent(&["a"]);
+    cluster.send_request("b", put(&key, "1")).expect("two owners suffice");
+    cluster.run(1_000);
+    cluster.silent(&[]);
+    cluster.send_request("a", of(1, put(&key, "2"))).expect("it is written");
+    assert_eq!(cluster.holds("a", &key), ["2"]);
+}

@@ -66,7 +66,7 @@ impl Shards {
         let start = Start { node: name.clone(), actor, boot: 1, index: 0, slices, config: config() };
         let shard = Shard::start(self.now, start, store).expect("memory can be read");
         self.shards.insert(name.clone(), shard);
-        self.step(name, Input::Wall(WallTime(1_000_000 + self.now.as_ms())));
+        self.step(name, Input::Wall(WallTime(1_000_000 + self.now.as_ms()).into()));
         let routing = routing(name.as_str(), &config(), &self.rings, SortedSet::new());
         self.step(name, Input::Control(ShardEvent(routing)));
     }
@@ -130,7 +130,7 @@ impl Shards {
     /// Skews a node's clock relative to the others.
     fn set_clock(&mut self, name: &str, ahead_ms: i64) {
         let wall = (1_000_000 + self.now.as_ms()).saturating_add_signed(ahead_ms);
-        self.step(&node(name), Input::Wall(WallTime(wall)));
+        self.step(&node(name), Input::Wall(WallTime(wall).into()));
     }
 
     /// Returns the number of values in a read through a node.
@@ -448,7 +448,9 @@ fn a_clock_that_is_ahead_deletes_nothing() {
     shards.set_clock("c", 2 * 86_400_000);
     shards.run(Duration::from_secs(6));
     assert_eq!(shards.values(), [["1"], ["1"], ["gone"]], "it dropped the value but kept the version");
-    assert_eq!(shards.read("c"), 0, "reads through it are wrong");
+    let token = shards.request("c", get(&key()));
+    shards.run(Duration::from_secs(6));
+    assert!(shards.replies.iter().any(|(of, reply)| *of == token && reply.is_err()), "it reports no absence");
     assert_eq!(shards.read("a"), 1, "reads through the others are correct");
     shards.set_clock("c", 0);
     assert_eq!(shards.read("c"), 1);

@@ -9,6 +9,7 @@
 //!   watches                        watches
 //! pending  request               the table of requests, with their timeouts and retries
 //! forwarded  idempotency_keys    what makes retries safe
+//! leases                         drops the writes whose clients have given up
 //! known_leader  bootstrap        where requests go, and whether they can be served yet
 //! ```
 
@@ -18,6 +19,7 @@ mod forwarded;
 mod idempotency_keys;
 mod key_queues;
 mod known_leader;
+mod leases;
 mod pending;
 mod prefetch;
 mod programs;
@@ -42,6 +44,7 @@ use self::request::State;
 pub(super) use self::request::{Caller, RequestNumber};
 use self::watches::Watches;
 use crate::id::{GroupId, NodeId};
+use crate::lease::Renewals;
 use crate::raft::Term;
 use crate::strong::context::Context;
 use crate::strong::replica::Replica;
@@ -55,6 +58,7 @@ pub(super) struct Requests {
     reads: Reads,
     watches: Watches,
     programs: Programs,
+    renewals: Renewals,
     /// The keys of the writes in the current batch that wait for rows.
     loading_keys: BTreeSet<StrongKey>,
     pub(super) leader: KnownLeader,
@@ -70,6 +74,7 @@ impl Requests {
             reads,
             watches: Watches::default(),
             programs: Programs::default(),
+            renewals: Renewals::default(),
             loading_keys: BTreeSet::new(),
             leader: KnownLeader::default(),
         }
@@ -91,8 +96,9 @@ impl Requests {
         if is_due { Some(context.now()) } else { self.pending.next_timeout() }
     }
 
-    /// Retries forwarded requests that got no response in time. Returns false if there are none.
+    /// Retries the renewals and forwarded requests that got no response in time. Returns false if none was forwarded.
     pub(super) fn retry_overdue(&mut self, now: Time) -> bool {
+        self.pending.retry_renewing();
         self.pending.retry_forwarded(|retry_at| now >= retry_at)
     }
 

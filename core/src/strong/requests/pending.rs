@@ -9,6 +9,8 @@ use super::forwarded::Forwarded;
 use super::idempotency_keys::IdempotencyKeys;
 use super::request::{Caller, Request, RequestNumber, State, Watch, WatchFormat};
 use crate::cluster_version::ClusterVersion;
+use crate::id::Token;
+use crate::lease::Lease;
 use crate::limits;
 use crate::planted::{Planted, planted};
 use crate::raft::{Index, LogId, Term};
@@ -78,6 +80,17 @@ impl Pending {
         }
     }
 
+    pub(super) fn lease_mut(&mut self, number: RequestNumber) -> Option<&mut Lease> {
+        self.by_number.get_mut(&number).map(|request| &mut request.lease)
+    }
+
+    /// Records that a client of this node has given up.
+    pub(in crate::strong) fn revoke_lease(&mut self, token: Token) {
+        if let Some(request) = self.by_number.values_mut().find(|request| request.caller == Caller::Client(token)) {
+            request.lease.revoke();
+        }
+    }
+
     /// Replaces the program that a request evaluates. Returns false if the request has ended.
     pub(super) fn replace_program(&mut self, number: RequestNumber, program: Box<Program>) -> bool {
         self.by_number.get_mut(&number).map(|request| request.replacement = Some(program)).is_some()
@@ -109,7 +122,7 @@ impl Pending {
     }
 
     /// Adds a request. A transaction without an idempotency key gets a generated one.
-    pub(super) fn add(&mut self, now: Time, caller: Caller, request: StrongRequest) {
+    pub(super) fn add(&mut self, now: Time, caller: Caller, lease: Lease, request: StrongRequest) {
         let StrongRequest { mut query, timeout } = request;
         let mut timeout = timeout.unwrap_or(self.timeout).min(limits::TIMEOUT_MAX);
         let number = self.next;
@@ -129,7 +142,8 @@ impl Pending {
         let (until, attempts) = (now + timeout, u32::from(self.was_proposed(&caller)));
         self.forwarded.in_flight.extend(caller.origin());
         self.until.insert((until, number));
-        self.by_number.insert(number, Request { caller, query, until, state: State::New, attempts, replacement: None });
+        self.by_number
+            .insert(number, Request { caller, lease, query, until, state: State::New, attempts, replacement: None });
         self.new.push(number);
     }
 
@@ -310,6 +324,11 @@ impl Pending {
         self.in_state(|state| *state == State::Queued).into_iter().for_each(|number| self.retry(number));
     }
 
+    /// Retries the requests that wait for the renewal of their lease.
+    pub(super) fn retry_renewing(&mut self) {
+        self.in_state(|state| *state == State::Renewing).into_iter().for_each(|number| self.retry(number));
+    }
+
     /// Handles an applied entry, and returns its next request. Requests whose entries were replaced are retried.
     pub(super) fn applied(&mut self, entry: LogId) -> Option<RequestNumber> {
         // An entry of an earlier term can no longer commit, even if no other entry takes its index.
@@ -409,7 +428,7 @@ impl Pending {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::id::{NodeId, RequestId, Token};
+    use crate::id::{NodeId, RequestId};
     use crate::transaction::{KeyRange, Op, Transaction};
 
     const UNKNOWN: StrongError = StrongError::NoMajority { write: true };
@@ -424,7 +443,12 @@ mod tests {
     }
 
     fn add(requests: &mut Pending, caller: &Caller, query: StrongQuery) -> RequestNumber {
-        requests.add(Time::ZERO, caller.clone(), StrongRequest { query, timeout: None });
+        requests.add(
+            Time::ZERO,
+            caller.clone(),
+            Lease::local(Time::ZERO, limits::TIMEOUT_MAX),
+            StrongRequest { query, timeout: None },
+        );
         requests.next - 1
     }
 

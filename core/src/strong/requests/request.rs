@@ -6,6 +6,7 @@ use alloc::vec::Vec;
 use super::forwarded::Origin;
 use crate::cluster_version::ClusterVersion;
 use crate::id::{NodeId, RequestId, Token};
+use crate::lease::Lease;
 use crate::limits;
 use crate::message::StrongMessage;
 use crate::storage::PageLimit;
@@ -62,6 +63,8 @@ pub(super) enum State {
     New,
     /// Forwarded to the leader, and retried at `retry_at`.
     Forwarded { retry_at: Time },
+    /// Waiting on the leader for the confirmation that its client still waits.
+    Renewing,
     /// Waiting on the leader for its keys, or for its evaluation.
     Queued,
     /// Appended to the log.
@@ -78,6 +81,7 @@ pub(super) enum State {
 #[derive(Clone, Debug)]
 pub(super) struct Request {
     pub(super) caller: Caller,
+    pub(super) lease: Lease,
     pub(super) query: StrongQuery,
     pub(super) until: Time,
     pub(super) state: State,

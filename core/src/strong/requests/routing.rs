@@ -10,6 +10,7 @@ use super::reads::serves_read;
 use super::request::{Caller, Request, RequestNumber, State};
 use crate::cluster_version::ClusterVersion;
 use crate::id::RequestId;
+use crate::lease::{Grant, Lease};
 use crate::message::StrongMessage;
 use crate::planted::planted;
 use crate::storage::{Storage, StorageError};
@@ -40,6 +41,7 @@ impl Requests {
         replica: Option<&Replica>,
         is_unreadable: bool,
         caller: Caller,
+        grant: Option<Grant>,
         request: StrongRequest,
     ) {
         if let (Caller::Node(node, _), true) = (&caller, self.pending.is_duplicate(&caller)) {
@@ -69,7 +71,15 @@ impl Requests {
                 let error = self.pending.reject(&caller, &request.query, error);
                 caller.reply(context, Err(error));
             }
-            None => self.pending.add(context.now(), caller, request),
+            None => {
+                let now = context.now();
+                let timeout = context.config().request_timeout;
+                let lease = match caller {
+                    Caller::Client(_) => Lease::local(now, request.timeout.unwrap_or(timeout)),
+                    Caller::Node(..) => Lease::forwarded(grant, now, context.wall),
+                };
+                self.pending.add(now, caller, lease, request);
+            }
         }
     }
 
@@ -109,7 +119,9 @@ impl Requests {
                 self.pending.finish(context, number, Err(error));
             }
             (Some(replica), _) if replica.is_ready_leader() && query.is_proposal() => {
-                self.propose(context, replica, number)?;
+                if self.check_lease(context, number) {
+                    self.propose(context, replica, number)?;
+                }
             }
             (Some(replica), _) if serves_read(replica, query) => self.begin_read(context, replica, number)?,
             // It can serve the request once its no-op is committed.
@@ -125,9 +137,16 @@ impl Requests {
 
     fn forward<S>(&mut self, context: &mut Context<S>, number: RequestNumber) {
         let Some(leader) = self.leader.remote(context) else { return self.pending.wait(number) };
-        if let Some(body) = self.pending.forward(context.now(), number, context.cluster_version()) {
-            context.send(leader, StrongMessage::Ask { request: RequestId(number), body: Box::new(body) });
+        if !self.check_lease(context, number) {
+            return;
         }
+        let Some(body) = self.pending.forward(context.now(), number, context.cluster_version()) else { return };
+        let body = Box::new(body);
+        let message = match self.grant(context, number) {
+            Some(grant) => StrongMessage::ForwardWrite { grant, body },
+            None => StrongMessage::Ask { request: RequestId(number), body },
+        };
+        context.send(leader, message);
     }
 
     /// Replicates the proposals of a batch, and requests one read index for its reads.

@@ -99,7 +99,7 @@ impl Machine {
         };
         self.shard = Some(Shard::start(self.now, start, disk).expect("memory reads succeed"));
         self.node = Some(node);
-        self.run([ProcessInput::Shard(shard::Input::Wall(wall)), ProcessInput::Node(node::Input::Timer)]);
+        self.run([ProcessInput::Shard(shard::Input::Wall(wall.into())), ProcessInput::Node(node::Input::Timer)]);
     }
 
     /// Restarts the process with the given wall-clock time.
@@ -110,7 +110,7 @@ impl Machine {
     }
 
     pub(crate) fn set_wall(&mut self, wall: WallTime) {
-        self.run([ProcessInput::Shard(shard::Input::Wall(wall))]);
+        self.run([ProcessInput::Shard(shard::Input::Wall(wall.into()))]);
     }
 
     pub(crate) fn disk(&mut self) -> &mut Disk {

@@ -2,22 +2,27 @@
 //! connections during a shortage of connections or memory.
 
 mod activity;
+mod presence;
 
 use std::io;
 use std::net::SocketAddr;
+use std::pin::pin;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use bytes::Bytes;
-use futures_util::FutureExt as _;
+use futures_util::stream::FuturesUnordered;
+use futures_util::{FutureExt as _, StreamExt as _};
 use quorate_storage::locked;
-use tokio::net::{TcpListener, TcpSocket, TcpStream};
+use tokio::net::{TcpListener, TcpSocket};
 use tokio::sync::{Notify, OwnedSemaphorePermit, Semaphore, mpsc, watch};
 use tokio::time::{Instant, timeout};
 
 pub(crate) use self::activity::Activity;
 #[cfg(test)]
 pub(crate) use self::activity::IDLE_MIN;
+use self::presence::ClientStream;
+pub(crate) use self::presence::Presence;
 use crate::limits::{BACKLOG, CLIENT_MEMORY_DEFAULT, Shares};
 use crate::memory::{Account, Memory, SHORTAGE_INTERVAL};
 use crate::security::tls::{Accepted, Tls};
@@ -97,11 +102,24 @@ impl Listener {
                     let mut ends = Ends { stop: stop.clone(), crowded: self.crowded.clone(), memory: self.memory() };
                     let (tls, needs_tls, serve, open) =
                         (self.tls.clone(), needs_tls.clone(), serve.clone(), open.clone());
+                    let presence = Presence::new();
+                    let stream = ClientStream::new(stream, presence.clone());
+                    // The set polls its one future only when that was woken, and not for each request.
+                    let mut watching = FuturesUnordered::from_iter([stream.watch()]);
                     let task = async move {
-                        let Some(accepted) = establish(stream, tls, &needs_tls, &mut ends).await else { return };
-                        serve(Connection { accepted, address, local_address, permit, ends }).await;
+                        let mut task = pin!(async move {
+                            let Some(accepted) = establish(stream, tls, &needs_tls, &mut ends).await else { return };
+                            serve(Connection { accepted, address, local_address, permit, ends }).await;
+                        });
+                        tokio::select! {
+                            // A request that arrives together with the close must be read first: it ends the silence.
+                            biased;
+                            () = &mut task => return,
+                            _ = watching.next() => {}
+                        }
+                        task.await;
                     };
-                    tokio::spawn(Account::new(self.memory()).scope(task).map(|()| drop(open)));
+                    tokio::spawn(Account::new(self.memory()).scope(presence.scope(task)).map(|()| drop(open)));
                 }
                 Err(error) => {
                     tracing::debug!("a connection was not accepted: {error}");
@@ -132,12 +150,12 @@ fn listen(address: SocketAddr) -> io::Result<TcpListener> {
     socket.listen(BACKLOG)
 }
 
-async fn establish(stream: TcpStream, tls: Option<Tls>, needs_tls: &[u8], ends: &mut Ends) -> Option<Accepted> {
+async fn establish(stream: ClientStream, tls: Option<Tls>, needs_tls: &[u8], ends: &mut Ends) -> Option<Accepted> {
     let handshake = async {
-        crate::peer::keep_alive(&stream)?;
+        crate::peer::keep_alive(stream.socket())?;
         // A kernel without the option buffers more.
         #[cfg(target_os = "linux")]
-        let _ = socket2::SockRef::from(&stream).set_tcp_notsent_lowat(UNSENT_BYTES_MAX);
+        let _ = socket2::SockRef::from(stream.socket()).set_tcp_notsent_lowat(UNSENT_BYTES_MAX);
         match tls {
             // Boxed, because the TLS handshake is larger than the rest of the task.
             Some(tls) => Box::pin(tls.accept(stream, needs_tls)).await,

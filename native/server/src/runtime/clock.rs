@@ -50,8 +50,8 @@ pub(super) struct WallClock {
 }
 
 impl WallClock {
-    /// Returns the wall-clock time at `now`.
-    pub(super) fn read(&mut self, clock: &Clock, now: Time) -> WallTime {
+    /// Returns the wall-clock time at `now`, since the Unix epoch.
+    pub(super) fn read(&mut self, clock: &Clock, now: Time) -> Duration {
         let before = clock.now();
         let system = epoch::now();
         let after = clock.now();
@@ -67,8 +67,8 @@ impl WallClock {
         self.origin = self.origin.clamp(earliest, latest);
     }
 
-    fn at(&self, now: Time) -> WallTime {
-        WallTime::default().after(self.origin + now.since(Time::ZERO))
+    fn at(&self, now: Time) -> Duration {
+        self.origin + now.since(Time::ZERO)
     }
 }
 
@@ -87,7 +87,7 @@ mod tests {
             ("set back", 5_000, 25_000, 5_000, 25_000),
         ] {
             wall.observe(Time::from_ms(before_ms)..=Time::from_ms(after_ms), Duration::from_millis(system_ms));
-            assert_eq!(wall.at(Time::from_ms(before_ms)), WallTime(expected_ms), "{event}");
+            assert_eq!(wall.at(Time::from_ms(before_ms)), Duration::from_millis(expected_ms), "{event}");
         }
     }
 }

@@ -124,6 +124,13 @@ impl<M: Machine> Driver<M> {
         self.last
     }
 
+    /// Returns the time of the next step, by which the state machine knows of all clients that have given up.
+    fn begin_step(&mut self, due: &mut Due) -> Time {
+        let now = self.now();
+        due.add(self.machine.report_abandoned(now));
+        now
+    }
+
     fn flush_outputs(&mut self) {
         self.machine.start_loads(&self.waker);
         self.machine.flush_outputs();
@@ -134,23 +141,23 @@ impl<M: Machine> Driver<M> {
     fn run_steps(&mut self, place: Place) {
         let mut due = Due::default();
         if let Some(upto) = self.syncer.as_mut().and_then(Syncer::take_durable) {
-            let now = self.now();
+            let now = self.begin_step(&mut due);
             due.add(self.machine.on_durable(now, upto));
         }
         let mut waiting = std::mem::take(&mut self.waiting);
         for input in waiting.drain(..) {
-            let now = self.now();
+            let now = self.begin_step(&mut due);
             due.add(self.machine.on_input(now, input));
         }
         self.waiting = waiting;
-        let now = self.now();
+        let now = self.begin_step(&mut due);
         due.add(self.machine.on_time(now));
         self.flush_outputs();
         while let Some(upto) = due.sync.take() {
             if !self.flush_or_request_sync(upto, place) {
                 break;
             }
-            let now = self.now();
+            let now = self.begin_step(&mut due);
             due.add(self.machine.on_durable(now, upto));
             self.flush_outputs();
         }

@@ -19,6 +19,7 @@ use tokio::sync::oneshot;
 use super::arrival::Arrival;
 use super::callers::{Caller, ReplyBudget, TimedReply};
 use super::machine::Inspection;
+use super::waiters::Waiter;
 use crate::observability::spans::Recording;
 
 pub(super) type PageSender = oneshot::Sender<Result<ListPage, ListError>>;
@@ -67,12 +68,13 @@ pub(super) enum ShardInput {
     /// Messages from a peer.
     Messages(Arrival),
     /// A client request.
-    Request { request: Request, regions: Regions, caller: Caller, recording: Option<Recording> },
+    Request { request: Request, regions: Regions, caller: Caller, waiter: Waiter, recording: Option<Recording> },
     /// Concurrent client requests. `replies` receives all their replies, in request order.
     Batch {
         requests: Vec<Request>,
         regions: Regions,
         budget: ReplyBudget,
+        waiter: Waiter,
         replies: oneshot::Sender<Vec<TimedReply>>,
         recording: Option<Recording>,
     },
@@ -95,7 +97,12 @@ pub(super) enum StrongInput {
     /// Messages from a peer.
     Messages(Arrival),
     /// A client request.
-    Request { request: StrongRequest, reply: oneshot::Sender<StrongReply>, recording: Option<Recording> },
+    Request {
+        request: StrongRequest,
+        reply: oneshot::Sender<StrongReply>,
+        waiter: Waiter,
+        recording: Option<Recording>,
+    },
     /// An event from the control plane.
     Control(ShardEvent),
     /// The results of evaluations.

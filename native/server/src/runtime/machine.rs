@@ -41,6 +41,11 @@ pub(super) trait Machine: Send + 'static {
     /// Estimates the work for an input, if short turns may run on a connection thread.
     const STEPS: Option<fn(&Self::Input) -> usize> = None;
 
+    /// Reports the clients that have given up. It runs before every other call, because any step may complete a write.
+    fn report_abandoned(&mut self, _now: Time) -> Due {
+        Due::default()
+    }
+
     /// Steps with one input and executes the outputs, except for syncs, wake-ups and those left to [`Self::flush_outputs`].
     fn on_input(&mut self, now: Time, input: Self::Input) -> Due;
 

@@ -21,6 +21,7 @@ mod interval;
 mod liveness;
 mod machine;
 mod outbox;
+mod pauses;
 mod peer_spans;
 mod replication;
 pub(crate) mod restart;
@@ -28,6 +29,7 @@ mod shard;
 mod startup;
 mod strong;
 mod syncer;
+mod waiters;
 mod wake;
 mod workers;
 
@@ -81,9 +83,12 @@ use self::interval::Interval;
 use self::liveness::Pulse;
 use self::machine::{Inspection, Machine};
 use self::outbox::Outbox;
+use self::pauses::Pauses;
 use self::shard::ShardMachine;
 use self::startup::StateMachines;
 use self::strong::StrongMachine;
+pub(crate) use self::waiters::Waiter;
+use self::waiters::Waiters;
 use crate::config::Settings;
 use crate::discovery::Discovery;
 use crate::memory::Account;
@@ -169,17 +174,8 @@ impl Runtime {
         watch: Watch,
     ) -> Result<Arc<Self>, RuntimeError> {
         let clock = Clock::start();
-        let mut seed = [0; 32];
-        getrandom::fill(&mut seed).map_err(io::Error::other)?;
-        let mut rng = Rng::from_seed(seed);
-        let identity = PeerIdentity {
-            node: settings.node_id.clone(),
-            cluster: settings.core.cluster.name.clone(),
-            address: settings.advertise.clone(),
-            instance: rng.u64(),
-            secret,
-            tls,
-        };
+        let mut rng = seeded_rng()?;
+        let identity = peer_identity(settings, rng.u64(), secret, tls);
         let loaded = StateMachines::load(settings, &store, clock, rng)?;
         let (control, control_inputs) = mpsc::channel(QUEUE_MAX);
         let (shards, shard_inputs): (Vec<_>, Vec<_>) = (0..settings.shards).map(|_| mpsc::channel(QUEUE_MAX)).unzip();
@@ -190,14 +186,22 @@ impl Runtime {
         let peers = Peers::new(identity, inbox, tokens);
         peers.set_compression(settings.peer_compression);
         let mut pulses = Vec::new();
+        let pauses = Pauses::start(clock)?;
         for (index, (shard, inputs)) in loaded.shards.into_iter().zip(shard_inputs).enumerate() {
-            let machine =
-                ShardMachine::new(shard, clock, Outbox::relayed(peers.clone()), control.clone(), event_sink.clone());
+            let outbox = Outbox::relayed(peers.clone());
+            let waiters = Waiters::new(pauses.clone());
+            let machine = ShardMachine::new(shard, clock, outbox, control.clone(), waiters, event_sink.clone());
             pulses.extend(spawn(format!("shard-{index}"), clock, store.clone(), machine, inputs)?);
         }
         let (outbox, evaluators) = (Outbox::relayed(peers.clone()), Arc::new(Evaluators::new(strong.downgrade())));
-        let machine =
-            StrongMachine::new(loaded.strong, outbox, control.clone(), evaluators.clone(), event_sink.clone());
+        let machine = StrongMachine::new(
+            loaded.strong,
+            outbox,
+            control.clone(),
+            evaluators.clone(),
+            Waiters::new(pauses),
+            event_sink.clone(),
+        );
         pulses.extend(spawn("strong".into(), clock, store.clone(), machine, strong_inputs)?);
         let (left_sender, left) = shared::channel(false);
         let (events, _) = broadcast::channel(EVENTS_WAITING_MAX);
@@ -250,7 +254,8 @@ impl Runtime {
         let (reply, receiver) = oneshot::channel();
         let caller =
             Caller { reply, account, read: (request.kind() == OperationKind::Get).then(|| request.key.clone()) };
-        let input = ShardInput::Request { request, regions, caller, recording: spans::current() };
+        let waiter = if caller.read.is_some() { Waiter::Node } else { Waiter::current() };
+        let input = ShardInput::Request { request, regions, caller, waiter, recording: spans::current() };
         shard.try_send(input).map_err(|_| RequestError::Overloaded)?;
         receiver.await.map_or_else(|_| Err(self.unknown_outcome()), |reply| *reply)
     }
@@ -273,8 +278,9 @@ impl Runtime {
         let dispatch = |(shard, (indices, requests)): (&mpsc::Sender<ShardInput>, (Vec<usize>, Vec<Request>))| {
             let (replies, receiver) = oneshot::channel();
             let (budget, recording) = (budget.clone(), spans::current());
+            let waiter = Waiter::current();
             let sent = requests.is_empty()
-                || shard.try_send(ShardInput::Batch { requests, regions, budget, replies, recording }).is_ok();
+                || shard.try_send(ShardInput::Batch { requests, regions, budget, waiter, replies, recording }).is_ok();
             (indices, sent, receiver)
         };
         let dispatched: Vec<_> = self.shards.iter().zip(parts).map(dispatch).collect();
@@ -313,10 +319,15 @@ impl Runtime {
 
     /// Executes a request for strong keys. Returns `None` if this node is stopping.
     pub(crate) async fn strong(&self, request: StrongRequest) -> Option<StrongReply> {
+        self.strong_for(Waiter::current(), request).await
+    }
+
+    /// Like [`Self::strong`], for clients of other tasks.
+    pub(crate) async fn strong_for(&self, waiter: Waiter, request: StrongRequest) -> Option<StrongReply> {
         let (reply, receiver) = oneshot::channel();
         // A queued write may be applied even if the state machine stops before it replies.
         let unknown = request.query.writes().then_some(Err(StrongError::NoMajority { write: true }));
-        match self.strong.try_send(StrongInput::Request { request, reply, recording: spans::current() }) {
+        match self.strong.try_send(StrongInput::Request { request, reply, waiter, recording: spans::current() }) {
             Ok(()) => receiver.await.ok().or(unknown),
             Err(mpsc::error::TrySendError::Full(_)) => Some(Err(StrongError::Overloaded)),
             Err(mpsc::error::TrySendError::Closed(_)) => None,
@@ -563,6 +574,23 @@ impl Runtime {
         let counters = self.peers.counters();
         [&counters.sent, &counters.dropped, &counters.received, &counters.malformed]
             .map(|counter| counter.load(Ordering::Relaxed))
+    }
+}
+
+fn seeded_rng() -> io::Result<Rng> {
+    let mut seed = [0; 32];
+    getrandom::fill(&mut seed).map_err(io::Error::other)?;
+    Ok(Rng::from_seed(seed))
+}
+
+fn peer_identity(settings: &Settings, instance: u64, secret: Option<Secret>, tls: Option<TlsClient>) -> PeerIdentity {
+    PeerIdentity {
+        node: settings.node_id.clone(),
+        cluster: settings.core.cluster.name.clone(),
+        address: settings.advertise.clone(),
+        instance,
+        secret,
+        tls,
     }
 }
 

@@ -147,12 +147,13 @@ fn as_request(message: &Message) -> Option<(&'static str, Response)> {
             ShardMessage::Read { request, .. } => ("read", request),
             ShardMessage::Write { request, .. } | ShardMessage::Propose { request, .. } => ("write", request),
             ShardMessage::Hint { request, .. } => ("hint", request),
-            ShardMessage::Forward { request, .. } => ("forward", request),
+            ShardMessage::Forward { request, .. } | ShardMessage::ForwardWrite { request, .. } => ("forward", request),
             ShardMessage::List(ListMessage::Ask { request, .. }) => ("list", request),
             _ => return None,
         },
         Message::Strong(message) => match &**message {
             StrongMessage::Ask { request, .. } => ("forward", request),
+            StrongMessage::ForwardWrite { grant, .. } => ("forward", &grant.request),
             StrongMessage::ReadIndex { request } => ("read index", request),
             StrongMessage::Raft { message: raft::Message::AppendEntries(append), .. } => {
                 let count = append.entries.len() as u64;
@@ -193,7 +194,7 @@ fn as_response(message: &Message) -> Option<(Response, bool)> {
 /// Returns true if a request to a peer can be on behalf of a strong write, or of a strong read.
 fn may_serve(message: &StrongMessage, writes: bool) -> bool {
     match message {
-        StrongMessage::Ask { body, .. } => body.query.writes() == writes,
+        StrongMessage::Ask { body, .. } | StrongMessage::ForwardWrite { body, .. } => body.query.writes() == writes,
         StrongMessage::Raft { message: raft::Message::AppendEntries(append), .. } if writes => {
             !append.entries.is_empty()
         }

@@ -25,7 +25,9 @@ use super::input::{ControlInput, PageSender, Regions, ShardInput};
 use super::machine::{Due, Machine};
 use super::outbox::Outbox;
 use super::peer_spans::PeerSpans;
+use super::waiters::{Waiter, Waiters};
 use super::wake::send_or_block;
+use crate::epoch;
 use crate::observability::spans::Recording;
 use crate::observability::trace;
 
@@ -42,6 +44,7 @@ pub(super) struct ShardMachine {
     pub(super) outbox: Outbox,
     pub(super) control: mpsc::Sender<ControlInput>,
     callers: Callers,
+    waiters: Waiters,
     /// Clients that wait for a page of keys.
     listed: HashMap<Token, PageSender>,
     next_list: u64,
@@ -60,6 +63,7 @@ impl ShardMachine {
         clock: Clock,
         outbox: Outbox,
         control: mpsc::Sender<ControlInput>,
+        waiters: Waiters,
         witness: EventSink,
     ) -> Self {
         if shard.storage_mut().enable_prefetch() {
@@ -74,6 +78,7 @@ impl ShardMachine {
             outbox,
             control,
             callers,
+            waiters,
             listed,
             next_list,
             wall,
@@ -100,7 +105,11 @@ impl ShardMachine {
         due
     }
 
-    fn request(&mut self, now: Time, token: Token, request: Request, regions: Regions) -> Due {
+    fn request(&mut self, now: Time, token: Token, request: Request, regions: Regions, waiter: &Waiter) -> Due {
+        if request.kind() != OperationKind::Get && !self.waiters.add(token, waiter.clone()) {
+            self.callers.record_reply(now, token, Box::new(Err(RequestError::Abandoned)));
+            return Due::default();
+        }
         match regions {
             Regions::Local => self.step(now, Input::Request { token, request }),
             Regions::All => self.step_with(now, |shard| shard.request_in_all_regions(now, token, request)),
@@ -128,7 +137,10 @@ impl ShardMachine {
                     self.spans.on_send(now, &to, &envelope);
                     self.outbox.add(to, &envelope);
                 }
-                Output::Reply { token, reply } => self.callers.record_reply(now, token, reply),
+                Output::Reply { token, reply } => {
+                    self.waiters.remove(token);
+                    self.callers.record_reply(now, token, reply);
+                }
                 // A page contains only durable rows, so it need not wait for the end of the turn.
                 Output::Listed { token, result } => respond(self.listed.remove(&token), *result),
                 Output::Sync { upto } => due.sync = Some(upto),
@@ -172,21 +184,29 @@ impl Machine for ShardMachine {
 
     const STEPS: Option<fn(&ShardInput) -> usize> = Some(steps);
 
+    fn report_abandoned(&mut self, now: Time) -> Due {
+        let mut due = Due::default();
+        for token in self.waiters.take_abandoned(now) {
+            due.add(self.step(now, Input::Abandoned { token }));
+        }
+        due
+    }
+
     fn on_input(&mut self, now: Time, input: ShardInput) -> Due {
         match input {
             ShardInput::Messages(arrival) => {
                 self.early.hold(now, arrival).map(|arrival| self.receive(now, &arrival)).unwrap_or_default()
             }
-            ShardInput::Request { mut request, regions, caller, recording } => {
+            ShardInput::Request { mut request, regions, caller, waiter, recording } => {
                 self.spans.add_eventual(&mut request, recording.as_ref());
                 let (is_affordable, token) = (self.callers.can_afford(&caller), self.callers.add(caller));
                 if !is_affordable {
                     self.callers.record_reply(now, token, Box::new(Err(RequestError::Overloaded)));
                     return Due::default();
                 }
-                self.request(now, token, request, regions)
+                self.request(now, token, request, regions, &waiter)
             }
-            ShardInput::Batch { requests, regions, budget, replies, recording } => {
+            ShardInput::Batch { requests, regions, budget, waiter, replies, recording } => {
                 let tokens = self.callers.add_batch(now, &requests, budget.clone(), replies);
                 let mut due = Due::default();
                 for (token, mut request) in tokens.zip(requests) {
@@ -194,7 +214,7 @@ impl Machine for ShardMachine {
                     if budget.is_spent() && request.kind() == OperationKind::Get {
                         self.callers.record_reply(now, token, Box::new(Err(RequestError::Overloaded)));
                     } else {
-                        due.add(self.request(now, token, request, regions));
+                        due.add(self.request(now, token, request, regions, &waiter));
                     }
                 }
                 due
@@ -232,6 +252,7 @@ impl Machine for ShardMachine {
             let wall = self.wall.read(&self.clock, now);
             due = self.step(now, Input::Wall(wall));
         }
+        epoch::set_correction(self.shard.clock_correction_ms());
         for arrival in self.early.release(now, self.shard.routing().is_some()) {
             due.add(self.receive(now, &arrival));
         }

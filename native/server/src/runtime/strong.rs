@@ -7,7 +7,7 @@ use quorate_core::id::Token;
 use quorate_core::storage::Seq;
 use quorate_core::strong::{Input, Output, Strong};
 use quorate_core::time::{Time, WallTime};
-use quorate_core::transaction::{Evaluated, Evaluation, StrongReply};
+use quorate_core::transaction::{Evaluated, Evaluation, StrongError, StrongReply};
 use quorate_storage::number_map::NumberMap;
 use quorate_storage::{Store, Writer};
 use tokio::sync::{mpsc, oneshot};
@@ -20,6 +20,7 @@ use super::input::{ControlInput, StrongInput};
 use super::machine::{Due, Machine};
 use super::outbox::Outbox;
 use super::peer_spans::PeerSpans;
+use super::waiters::Waiters;
 use super::wake::send_or_block;
 use crate::epoch;
 use crate::memory::returned_bytes;
@@ -31,6 +32,7 @@ pub(super) struct StrongMachine {
     outbox: Outbox,
     control: mpsc::Sender<ControlInput>,
     callers: NumberMap<Token, oneshot::Sender<StrongReply>>,
+    waiters: Waiters,
     next_token: u64,
     /// Replies that have not been delivered yet.
     replies: Vec<(oneshot::Sender<StrongReply>, StrongReply)>,
@@ -53,6 +55,7 @@ impl StrongMachine {
         outbox: Outbox,
         control: mpsc::Sender<ControlInput>,
         evaluators: Arc<Evaluators>,
+        waiters: Waiters,
         witness: EventSink,
     ) -> Self {
         if strong.storage_mut().enable_prefetch() {
@@ -64,6 +67,7 @@ impl StrongMachine {
             outbox,
             control,
             callers,
+            waiters,
             next_token,
             replies,
             handed_out: HandedOut::default(),
@@ -88,6 +92,7 @@ impl StrongMachine {
                 }
                 Output::Reply { token, reply } => {
                     self.spans.end_strong(token);
+                    self.waiters.remove(token);
                     self.handed_out.add(returned_bytes(&reply));
                     self.replies.extend(self.callers.remove(&token).map(|caller| (caller, *reply)));
                 }
@@ -136,6 +141,14 @@ impl Machine for StrongMachine {
     /// Raft's votes and log must be fsynced in every durability mode.
     const WAITS_FOR_DISK: bool = true;
 
+    fn report_abandoned(&mut self, now: Time) -> Due {
+        let mut due = Due::default();
+        for token in self.waiters.take_abandoned(now) {
+            due.add(self.step(now, Input::Abandoned { token }));
+        }
+        due
+    }
+
     fn on_input(&mut self, now: Time, input: StrongInput) -> Due {
         match input {
             StrongInput::Messages(arrival) => {
@@ -146,9 +159,13 @@ impl Machine for StrongMachine {
                 }
                 due
             }
-            StrongInput::Request { request, reply, recording } => {
+            StrongInput::Request { request, reply, waiter, recording } => {
                 let token = Token(self.next_token);
                 self.next_token += 1;
+                if request.query.is_proposal() && !self.waiters.add(token, waiter) {
+                    self.replies.push((reply, Err(StrongError::Abandoned)));
+                    return Due::default();
+                }
                 self.callers.insert(token, reply);
                 self.spans.add_strong(token, request.query.writes(), recording);
                 self.step(now, Input::Request { token, request })

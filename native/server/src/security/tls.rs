@@ -18,7 +18,7 @@ use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName, UnixTime};
 use rustls::server::WebPkiClientVerifier;
 use rustls::sign::CertifiedKey;
 use rustls::{DigitallySignedStruct, InconsistentKeys, ServerConfig, SignatureScheme};
-use tokio::net::TcpStream;
+use tokio::io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader};
 use tokio::time::timeout;
 use tokio_rustls::{TlsAcceptor, TlsConnector};
 
@@ -252,10 +252,11 @@ impl Tls {
     }
 
     /// Performs the server's handshake. A plaintext client gets an HTTP error response.
-    pub(crate) async fn accept(&self, stream: TcpStream, needs_tls: &[u8]) -> io::Result<Accepted> {
+    pub(crate) async fn accept(&self, stream: impl Duplex + 'static, needs_tls: &[u8]) -> io::Result<Accepted> {
         let handshake = async {
-            let mut first = [0; 1];
-            if stream.peek(&mut first).await? == 1 && first[0] != HANDSHAKE_RECORD {
+            // It holds the first byte. Larger reads bypass it.
+            let mut stream = BufReader::with_capacity(1, stream);
+            if stream.fill_buf().await?.first().is_some_and(|first| *first != HANDSHAKE_RECORD) {
                 return refuse_plain(stream, needs_tls).await;
             }
             let acceptor = self.0.acceptor.read().unwrap_or_else(PoisonError::into_inner).clone();
@@ -267,8 +268,7 @@ impl Tls {
     }
 }
 
-async fn refuse_plain(mut stream: TcpStream, response: &[u8]) -> io::Result<Accepted> {
-    use tokio::io::AsyncWriteExt as _;
+async fn refuse_plain(mut stream: impl Duplex, response: &[u8]) -> io::Result<Accepted> {
     stream.write_all(response).await?;
     stream.shutdown().await?;
     Err(io::Error::other("the client does not use TLS"))

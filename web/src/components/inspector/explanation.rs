@@ -61,9 +61,11 @@ fn sign(sign: Sign) -> Html {
 /// Returns the legend symbol for a kind of message.
 const fn message(kind: MessageKind) -> Legend {
     match kind {
-        MessageKind::Client | MessageKind::Forward | MessageKind::ClientAnswer | MessageKind::ForwardAnswer => {
-            Legend::Client
-        }
+        MessageKind::Client
+        | MessageKind::Forward
+        | MessageKind::ClientAnswer
+        | MessageKind::ForwardAnswer
+        | MessageKind::Lease => Legend::Client,
         MessageKind::Write | MessageKind::Read => Legend::Copy,
         MessageKind::WriteAnswer | MessageKind::ReadAnswer => Legend::Answer,
         MessageKind::Hint | MessageKind::HandOff => Legend::Hint,

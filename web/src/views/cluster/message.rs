@@ -143,6 +143,7 @@ pub(crate) const fn name(kind: MessageKind) -> &'static str {
         MessageKind::Client => "request",
         MessageKind::Forward | MessageKind::StrongRequest => "forward",
         MessageKind::ClientAnswer | MessageKind::ForwardAnswer | MessageKind::StrongAnswer => "response",
+        MessageKind::Lease => "lease",
         MessageKind::Write => "write",
         MessageKind::Read => "read",
         MessageKind::ReadAnswer => "value",

@@ -29,7 +29,9 @@ impl Look {
         let gossip = |glyph, hollow| Self { glyph, fill: Token::Gossip, line: Token::Gossip, hollow };
         match kind {
             MessageKind::Client | MessageKind::Forward | MessageKind::StrongRequest => client(false),
-            MessageKind::ClientAnswer | MessageKind::ForwardAnswer | MessageKind::StrongAnswer => client(true),
+            MessageKind::ClientAnswer | MessageKind::ForwardAnswer | MessageKind::StrongAnswer | MessageKind::Lease => {
+                client(true)
+            }
             MessageKind::Write | MessageKind::Read | MessageKind::AppendEntries => copy(false),
             MessageKind::WriteAnswer | MessageKind::ReadAnswer | MessageKind::Appended => copy(true),
             MessageKind::Hint | MessageKind::HandOff => hint,

@@ -351,7 +351,7 @@ impl Host {
             }
         }
         self.wakes = (0..parts(strong.is_some())).map(|_| None).collect();
-        let inputs = (0..SHARDS).map(|index| ProcessInput::Shard(index, shard::Input::Wall(wall))).collect();
+        let inputs = (0..SHARDS).map(|index| ProcessInput::Shard(index, shard::Input::Wall(wall.into()))).collect();
         let wall_sent_at = (0..SHARDS).map(|_| now).collect();
         self.process = Some(Process {
             node,
@@ -615,7 +615,7 @@ impl Host {
                     if now >= wall_sent_at[place] + WALL_INTERVAL {
                         wall_sent_at[place] = now;
                         inputs.push_front(next);
-                        inputs.push_front(ProcessInput::Shard(index, shard::Input::Wall(clock.read(now))));
+                        inputs.push_front(ProcessInput::Shard(index, shard::Input::Wall(clock.read(now).into())));
                         continue;
                     }
                     shard.storage_mut().begin_step();

@@ -332,7 +332,7 @@ impl From<RequestError> for ApiError {
             RequestError::WrongType { .. } => Failure::WrongType,
             RequestError::TooManySiblings { .. } => Failure::TooManySiblings,
             RequestError::Overloaded => Failure::Overloaded,
-            RequestError::NotReady { .. } => Failure::NotReady,
+            RequestError::NotReady { .. } | RequestError::Abandoned => Failure::NotReady,
             RequestError::QuorumNotMet { .. } => Failure::QuorumNotMet,
             RequestError::Timeout { .. } => Failure::Timeout,
             RequestError::Storage(StorageError::Full) => Failure::DiskFull,
@@ -395,7 +395,7 @@ impl From<StrongError> for ApiError {
         let failure = match &error {
             StrongError::Transaction(error) if error.is_too_large() => Failure::TooLarge,
             StrongError::Transaction(_) => Failure::InvalidArgument,
-            StrongError::NotFounded { .. } => Failure::NotReady,
+            StrongError::NotFounded { .. } | StrongError::Abandoned => Failure::NotReady,
             StrongError::NoMajority { .. } => Failure::QuorumNotMet,
             StrongError::Compacted { .. } => Failure::Compacted,
             StrongError::Future { .. } => Failure::FutureRevision,

@@ -95,10 +95,10 @@ pub(crate) fn stored_value(value: &Value) -> StoredValue<'_> {
     }
 }
 
-/// Returns the seconds until an expiry time by the local clock, rounded up. It is at least 1, because the coordinator has
+/// Returns the seconds until an expiry time, rounded up. It is at least 1, because the coordinator has
 /// found that the value has not expired.
 pub(crate) fn seconds_left(deadline: WallTime) -> u64 {
-    deadline.0.saturating_sub(epoch::now_ms()).div_ceil(1_000).max(1)
+    deadline.0.saturating_sub(epoch::corrected_ms()).div_ceil(1_000).max(1)
 }
 
 /// Returns the value as JSON. Invalid JSON is treated as bytes whatever its content type, because it would make the

@@ -23,7 +23,7 @@ pub(crate) fn of_strong(error: &StrongError) -> Error {
         StrongError::NoMajority { write: true } => return UNKNOWN_OUTCOME,
         StrongError::Transaction(error) => return of_transaction(error),
         StrongError::NoMajority { write: false } | StrongError::NotFounded { .. } => "CLUSTERDOWN",
-        StrongError::Overloaded => "TRYAGAIN",
+        StrongError::Overloaded | StrongError::Abandoned => "TRYAGAIN",
         StrongError::Full => "OOM",
         _ => "ERR",
     };
@@ -51,7 +51,7 @@ pub(crate) fn of_eventual(error: &RequestError) -> Error {
         RequestError::QuorumNotMet { .. } | RequestError::Timeout { .. } | RequestError::NotReady { .. } => {
             "CLUSTERDOWN"
         }
-        RequestError::Overloaded => "TRYAGAIN",
+        RequestError::Overloaded | RequestError::Abandoned => "TRYAGAIN",
         RequestError::WrongType { found: None, needed: Some(CrdtType::Counter) } => return NOT_AN_INTEGER,
         RequestError::WrongType { .. } => return Error::WRONG_TYPE,
         RequestError::Overflow => return Error::OVERFLOW,

@@ -14,7 +14,7 @@ use tokio::sync::{mpsc, oneshot};
 
 use crate::observability::spans;
 use crate::redis::limits::COMBINED_VALUE_BYTES_MAX;
-use crate::runtime::Runtime;
+use crate::runtime::{Runtime, Waiter};
 
 /// The longest time for which requests wait for the previous group, so that they do not add its timeout to their own.
 const WAIT_MAX: Duration = Duration::from_millis(3);
@@ -29,6 +29,7 @@ pub(crate) struct Combiner {
 
 struct Waiting {
     query: StrongQuery,
+    waiter: Waiter,
     reply: oneshot::Sender<StrongReply>,
 }
 
@@ -46,11 +47,12 @@ impl Combiner {
     pub(crate) async fn execute(&self, query: StrongQuery) -> StrongReply {
         // Another task could not add to the trace of a sampled request.
         if combinable_key(&query).is_none() || spans::current().is_some() {
-            return execute(&self.runtime, query).await;
+            return execute(&self.runtime, Waiter::current(), query).await;
         }
         let (write, (reply, receiver)) = (query.writes(), oneshot::channel());
         let queue = if write { &self.puts } else { &self.reads };
-        queue.send(Waiting { query, reply }).map_err(|_| stopping())?;
+        let waiter = if write { Waiter::current() } else { Waiter::Node };
+        queue.send(Waiting { query, waiter, reply }).map_err(|_| stopping())?;
         receiver.await.unwrap_or(Err(StrongError::NoMajority { write }))
     }
 }
@@ -59,8 +61,8 @@ fn stopping() -> StrongError {
     StrongError::NotFounded { reason: "this node is stopping".into() }
 }
 
-async fn execute(runtime: &Runtime, query: StrongQuery) -> StrongReply {
-    runtime.strong(StrongRequest { query, timeout: None }).await.unwrap_or_else(|| Err(stopping()))
+async fn execute(runtime: &Runtime, waiter: Waiter, query: StrongQuery) -> StrongReply {
+    runtime.strong_for(waiter, StrongRequest { query, timeout: None }).await.unwrap_or_else(|| Err(stopping()))
 }
 
 async fn combine(runtime: Arc<Runtime>, mut queue: mpsc::UnboundedReceiver<Waiting>) {
@@ -122,14 +124,18 @@ fn combined(group: &[Waiting]) -> StrongQuery {
 }
 
 async fn execute_group(runtime: Arc<Runtime>, group: Vec<Waiting>) {
-    let result = execute(&runtime, combined(&group)).await;
-    // These errors change nothing, and may concern only one of the keys.
-    if group.len() > 1 && matches!(result, Err(StrongError::Transaction(_) | StrongError::Corrupt { .. })) {
-        let alone = |Waiting { query, reply }| async { reply.send(execute(&runtime, query).await).is_ok() };
+    let waiters = Waiter::Group(group.iter().map(|waiting| waiting.waiter.clone()).collect());
+    let result = execute(&runtime, waiters, combined(&group)).await;
+    // These errors change nothing, and may concern only one of the keys or clients.
+    if group.len() > 1
+        && matches!(result, Err(StrongError::Transaction(_) | StrongError::Corrupt { .. } | StrongError::Abandoned))
+    {
+        let alone =
+            |Waiting { query, waiter, reply }| async { reply.send(execute(&runtime, waiter, query).await).is_ok() };
         join_all(group.into_iter().map(alone)).await;
         return;
     }
-    for (index, Waiting { query, reply }) in group.into_iter().enumerate() {
+    for (index, Waiting { query, reply, .. }) in group.into_iter().enumerate() {
         let _ = reply.send(result.as_ref().map_err(Clone::clone).and_then(|response| share(response, index, &query)));
     }
 }
@@ -192,7 +198,11 @@ mod tests {
             (vec![put(&["a"], 1), put(&["a"], 1), put(&["b"], 1)], vec![put(&["a", "b"], 1), put(&["a"], 1)]),
             (vec![read(&["a"], 2), read(&["a"], 3)], vec![read(&["a", "a"], 5)]),
         ] {
-            let groups = groups(queries.into_iter().map(|query| Waiting { query, reply: oneshot::channel().0 }));
+            let groups = groups(queries.into_iter().map(|query| Waiting {
+                query,
+                waiter: Waiter::Node,
+                reply: oneshot::channel().0,
+            }));
             assert_eq!(groups.iter().map(|group| combined(group)).collect::<Vec<_>>(), expected);
         }
     }

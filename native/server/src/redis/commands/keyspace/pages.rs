@@ -83,7 +83,7 @@ impl Pages<'_> {
             return self.released(self.strong(&cursor.name, count)).await;
         }
         let Page { keys, next } = self.eventual(cursor.arc, Detail::Keys).await?;
-        let now_ms = epoch::now_ms();
+        let now_ms = epoch::corrected_ms();
         let listed = |ListedKey { key, set, is_lost, .. }| {
             let newest = set.newest_value().and_then(|(_, version)| version.value.value());
             let type_name = newest.map_or("string", |value| type_name(&value.content_type));

@@ -40,7 +40,13 @@ impl KeyCommand {
         let mut keys: Vec<Key> = keys.collect::<Result<_, _>>()?;
         keys.sort_unstable();
         keys.dedup();
-        Ok(Self { spec, kind: Kind::of(spec, &command.args, epoch::now_ms())?, command, keys, rewrites_for_ttl: false })
+        Ok(Self {
+            spec,
+            kind: Kind::of(spec, &command.args, epoch::corrected_ms())?,
+            command,
+            keys,
+            rewrites_for_ttl: false,
+        })
     }
 
     pub(super) fn is_divisible(&self) -> bool {
@@ -186,7 +192,7 @@ mod tests {
 
     /// Returns the requests of a command whose keys hold `value`.
     fn requests(command: &KeyCommand, value: Option<Value>) -> Vec<Request> {
-        let mut snapshot = command.snapshot(&[], epoch::now_ms());
+        let mut snapshot = command.snapshot(&[], epoch::corrected_ms());
         let item = value.map(|value| Item { value, deadline_ms: None });
         snapshot.items.extend(strong_key(&command.keys[0]).zip(item));
         let writes = command.evaluate(&command.batch(Protocol::Resp2, 9), &snapshot).writes;

@@ -121,10 +121,10 @@ impl<'a> Wave<'a> {
 
     async fn run(&self, command: &KeyCommand, reads: &[Success]) -> Result<(Response, Vec<Request>), Error> {
         if command.kind == Kind::Change {
-            return command.change(epoch::now_ms()).map(|(response, request)| (response, vec![request]));
+            return command.change(epoch::corrected_ms()).map(|(response, request)| (response, vec![request]));
         }
         let batch = command.batch(self.session.protocol, self.service.string_bytes_max(Port::Eventual));
-        let snapshot = command.snapshot(reads, epoch::now_ms());
+        let snapshot = command.snapshot(reads, epoch::corrected_ms());
         if command.is_slow(&snapshot) {
             let execution = self.service.runtime.evaluate(Task::new(batch, Vec::new(), Vec::new()), snapshot).await;
             let execution =

@@ -1,0 +1,143 @@
+//! Drops late writes: a write gets its dot only while its client waits for it. [`crate::lease`] has the protocol.
+
+use alloc::vec::Vec;
+use core::time::Duration;
+use core::{iter, mem};
+
+use super::Requests;
+use super::coordination::{CombinedChange, Coordination, Origin, Stage};
+use super::coordinator::Coordinator;
+use crate::causality::SiblingSet;
+use crate::error::RequestError;
+use crate::id::{NodeId, RequestId, Token};
+use crate::lease::{Lease, RENEWAL_RETRY, Renewal};
+use crate::message::ShardMessage;
+use crate::planted::planted;
+use crate::shard::store::Context;
+use crate::storage::Storage;
+use crate::time::Time;
+
+impl Coordination {
+    /// Yields the origin and the lease of this request, and of each change that is combined with it.
+    fn leases(&mut self) -> impl Iterator<Item = (&Origin, &mut Lease)> {
+        let combined = self.combined.iter_mut().map(|change| (&change.origin, &mut change.lease));
+        iter::once((&self.origin, &mut self.lease)).chain(combined)
+    }
+
+    /// Lets a combined change take the place of this request, and returns the one that had it.
+    fn exchange(&mut self, change: CombinedChange) -> CombinedChange {
+        CombinedChange {
+            origin: mem::replace(&mut self.origin, change.origin),
+            lease: mem::replace(&mut self.lease, change.lease),
+            request: mem::replace(&mut self.request, change.request),
+            cause: mem::replace(&mut self.cause, change.cause),
+        }
+    }
+}
+
+#[expect(clippy::redundant_closure_for_method_calls, reason = "a method path is not generic over the lifetime")]
+impl Requests {
+    /// Records that a client of this node has given up.
+    pub(in crate::shard) fn on_abandoned(&mut self, token: Token) {
+        let mut leases = self.operations.values_mut().flat_map(|operation| operation.leases());
+        if let Some((_, lease)) = leases.find(|(origin, _)| matches!(origin, Origin::Client(own) if *own == token)) {
+            lease.revoke();
+        }
+    }
+
+    /// Renews the lease of a write that this node has forwarded. Returns the time for which its client still waits.
+    pub(in crate::shard) fn renew_lease(&mut self, id: RequestId, now: Time) -> Option<Duration> {
+        let operation = self.operations.get_mut(&id).filter(|operation| operation.lease.has_waiting_client())?;
+        let Stage::Forwarded(forwarded) = &mut operation.stage else { return None };
+        forwarded.is_withheld = false;
+        Some(operation.deadline.since(now)).filter(|left| !left.is_zero())
+    }
+
+    /// Handles the response to a request for a renewal.
+    pub(in crate::shard) fn on_lease_answer<S: Storage>(
+        &mut self,
+        context: &mut Context<S>,
+        from: &NodeId,
+        renewal: Renewal,
+        left: Option<Duration>,
+    ) {
+        self.shared.renewals.note_response(from, renewal, context.effects.now);
+        let Some(operation) = self.operations.get_mut(&renewal.holder) else { return };
+        operation.leases().for_each(|(_, lease)| lease.renew(from, renewal, left));
+        self.with_coordinator(context, renewal.holder, |coordinator| coordinator.renew_leases());
+    }
+}
+
+impl<S: Storage> Coordinator<'_, S> {
+    /// Returns true if the write, and all changes that are combined with it, may get their dots now.
+    pub(super) fn holds_leases(&self) -> bool {
+        planted!(self.context.bugs(), ApplyLateWrite, return true);
+        let now = self.context.effects.now;
+        let operation = &*self.operation;
+        // Changes that only move to other dots have taken effect already, and keep their timestamps.
+        !operation.applied.is_empty()
+            || operation.lease.is_valid(now) && operation.combined.iter().all(|change| change.lease.is_valid(now))
+    }
+
+    /// Suspends a write until its leases are renewed. `seen` is the result of its read.
+    pub(super) fn begin_renewing(&mut self, seen: Option<SiblingSet>) {
+        self.enter(Stage::Renewing { seen, due: self.context.effects.now });
+        self.renew_leases();
+    }
+
+    /// Requests the renewals that are due, and continues the write once it needs none.
+    pub(super) fn renew_leases(&mut self) {
+        if !matches!(self.operation.stage, Stage::Renewing { .. }) {
+            return;
+        }
+        self.request_renewals();
+        self.drop_abandoned();
+        let is_ready = self.holds_leases();
+        let Stage::Renewing { seen, due } = &mut self.operation.stage else { return };
+        if is_ready {
+            let seen = seen.take();
+            self.begin_writing(seen);
+        } else {
+            *due = self.context.effects.now + RENEWAL_RETRY;
+            self.reschedule();
+        }
+    }
+
+    fn request_renewals(&mut self) {
+        let now = self.context.effects.now;
+        let slice = self.position().slice();
+        let id = self.operation.id;
+        self.context.effects.cause = self.operation.cause;
+        for (_, lease) in self.operation.leases().filter(|(_, lease)| !lease.is_valid(now)) {
+            // A write that has come back to its first node has outlived at least one layout.
+            if lease.grantor() == Some(&self.routing.me) {
+                lease.revoke();
+            }
+            if let Some((grantor, renewal)) = self.shared.renewals.request(lease, id, now) {
+                self.context.send(grantor, slice, ShardMessage::RenewLease(renewal));
+            }
+            // The other writes of the key wait behind this one.
+            if lease.grantor().is_some_and(|grantor| self.shared.renewals.is_silent(grantor, now)) {
+                lease.revoke();
+            }
+        }
+    }
+
+    /// Rejects the writes whose leases are revoked. The request ends if none is left.
+    fn drop_abandoned(&mut self) {
+        let operation = &mut *self.operation;
+        let mut dropped: Vec<_> = operation.combined.extract_if(.., |one| one.lease.is_revoked()).collect();
+        if operation.lease.is_revoked() && !operation.combined.is_empty() {
+            let next = operation.combined.remove(0);
+            dropped.push(operation.exchange(next));
+        }
+        for CombinedChange { origin, request, cause, .. } in dropped {
+            self.context.effects.cause = cause;
+            self.shared.reply(self.context, &origin, request.kind(), &request.key, Err(RequestError::Abandoned));
+        }
+        self.context.effects.cause = self.operation.cause;
+        if self.operation.lease.is_revoked() {
+            self.end(Err(RequestError::Abandoned));
+        }
+    }
+}

@@ -1,0 +1,69 @@
+//! Orders the changes of a key of the Redis port: its first responsive owner coordinates them all, so that `INCR`
+//! returns no number twice. Other changes merge wherever they arrive, which is faster and needs no particular owner.
+//!
+//! Two nodes must not apply one change, so a change that was sent to a crashed owner would have an unknown outcome.
+//! Its lease is therefore withheld, unless that owner has just responded. If nobody asks for the lease in time, the
+//! sender takes the change back, and tries the next owner.
+
+use alloc::boxed::Box;
+
+use super::coordination::{Coordination, Origin, Stage};
+use super::coordinator::Coordinator;
+use super::forwarding::UNRESPONSIVE_PENALTY;
+use super::quorum::Reach;
+use crate::change::is_redis_key;
+use crate::cluster_version::ClusterVersion;
+use crate::id::NodeId;
+use crate::limits::WRITE_LEASE;
+use crate::storage::Storage;
+
+impl<S: Storage> Coordinator<'_, S> {
+    /// Returns true if this node is an owner, but leaves the request to one that precedes it.
+    pub(super) fn has_earlier_owner(&self) -> bool {
+        self.earlier_owner().is_some()
+    }
+
+    fn earlier_owner(&self) -> Option<&NodeId> {
+        let Coordination { origin, request, reach, .. } = &*self.operation;
+        let rings = &self.routing.rings;
+        let is_ordered = request.change().is_some()
+            && is_redis_key(request.key.as_str())
+            && matches!(origin, Origin::Client(_))
+            && *reach == Reach::Local
+            && rings.layout().cluster_version() >= ClusterVersion::KEPT_WRITES;
+        if !is_ordered {
+            return None;
+        }
+        let owners = rings.ring().preference_list(self.position()).primaries();
+        let place = owners.iter().position(|owner| *owner == self.routing.me)?;
+        owners[..place].iter().find(|owner| !self.routing.down.contains(*owner) && !self.is_last_resort(owner))
+    }
+
+    pub(super) fn forward_to_earlier_owner(&mut self) {
+        let now = self.context.effects.now;
+        let responded_at = self.earlier_owner().and_then(|owner| self.shared.responded_at.get(owner));
+        let is_withheld = responded_at.is_none_or(|at| now.since(*at) > WRITE_LEASE);
+        if is_withheld {
+            self.operation.lease.withhold();
+        }
+        self.forward_request();
+        if let Stage::Forwarded(forwarded) = &mut self.operation.stage {
+            forwarded.is_for_order = true;
+            forwarded.is_withheld = is_withheld;
+        }
+    }
+
+    /// Routes a forwarded change again, which has not taken effect. Under a new id, it has no lease that the owners
+    /// tried so far could renew.
+    pub(super) fn take_back(&mut self) {
+        let Stage::Forwarded(forwarded) = self.close() else { return };
+        let until = self.context.effects.now + UNRESPONSIVE_PENALTY;
+        for owner in forwarded.tried.keys() {
+            self.shared.unresponsive_until.insert(owner.clone(), until);
+        }
+        let id = self.context.next_request_id();
+        let operation = &*self.operation;
+        let again = Coordination { id, stage: Stage::Queued, due: operation.deadline, ..operation.clone() };
+        self.shared.to_route = Some(Box::new(again));
+    }
+}

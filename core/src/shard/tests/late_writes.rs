@@ -1,0 +1,164 @@
+//! Tests of writes that are held up until their clients have given up, and of the order of a Redis key's changes.
+
+use super::changes::{parse, shown, with_strategy};
+use super::*;
+use crate::error::RequestError;
+
+const THREE: [&str; 3] = ["a", "b", "c"];
+
+fn is_forward(message: &ShardMessage) -> bool {
+    matches!(message, ShardMessage::ForwardWrite { .. })
+}
+
+fn is_renewal(message: &ShardMessage) -> bool {
+    matches!(message, ShardMessage::RenewLease(_))
+}
+
+fn run(cluster: &mut Cluster, at: &str, key: &Key, line: &str) -> String {
+    shown(&cluster.send_request(at, parse(key, line)))
+}
+
+/// Sets the clock of `d` ahead of the others.
+fn skew(cluster: &mut Cluster, ahead_ms: i64) {
+    let wall = WallTime((1_000_000 + cluster.now.as_ms()).saturating_add_signed(ahead_ms));
+    cluster.step("d", Input::Wall(wall.into()));
+}
+
+/// Delivers all the writes that were forwarded to `a` so far.
+fn deliver_forwards(cluster: &mut Cluster, key: &Key) {
+    for (from, to, message) in cluster.sent.clone() {
+        if is_forward(&message) && to == node("a") {
+            cluster.step("a", Input::Message { from, envelope: envelope(key, message) });
+        }
+    }
+}
+
+/// The late request, the client's next one, and what must remain.
+const RACES: [(&str, &str, &str); 6] = [
+    ("put 1", "put 2", "2"),
+    ("delete", "put 2", "2"),
+    ("put 1", "delete", ""),
+    ("put 1", "add 2", "2"),
+    ("set name 1", "set name 2", r#"{"name":2}"#),
+    ("remove milk", "insert milk", r#"["milk"]"#),
+];
+
+#[test]
+fn a_forwarded_write_that_arrives_after_its_client_has_given_up_changes_nothing() {
+    for strategy in [Strategy::Siblings, Strategy::Lww] {
+        for (late, next, expected) in RACES {
+            for (times_out, ahead_ms) in [(true, 0), (false, 0), (true, 30_000), (false, -30_000)] {
+                let (mut cluster, key) = with_strategy(&FIVE, strategy);
+                skew(&mut cluster, ahead_ms);
+                cluster.loses = is_forward;
+                let token = cluster.request("d", parse(&key, late));
+                cluster.run(if times_out { 6_000 } else { 200 });
+                cluster.step("d", Input::Abandoned { token });
+                run(&mut cluster, "b", &key, next);
+                deliver_forwards(&mut cluster, &key);
+                cluster.run(2_000);
+                let case = format!("{strategy:?}, {late}, times out: {times_out}, clock: {ahead_ms}");
+                assert_eq!(run(&mut cluster, "b", &key, "get"), expected, "{case}");
+            }
+        }
+    }
+}
+
+#[test]
+fn a_write_whose_read_returns_after_its_client_has_given_up_changes_nothing() {
+    for (late, next, expected) in RACES {
+        for at in ["a", "d"] {
+            let (mut cluster, key) = start(&FIVE);
+            cluster.loses = |message| matches!(message, ShardMessage::Read { .. });
+            let token = cluster.request(at, parse(&key, late));
+            cluster.run(200);
+            cluster.step(at, Input::Abandoned { token });
+            cluster.loses = |_| false;
+            run(&mut cluster, "b", &key, next);
+            cluster.run(2_000);
+            assert_eq!(cluster.replies[&token], Err(RequestError::Abandoned), "{late} at {at}");
+            assert_eq!(run(&mut cluster, "b", &key, "get"), expected, "{late} at {at}");
+        }
+    }
+}
+
+#[test]
+fn the_first_copy_of_a_hedged_write_changes_nothing_once_its_idempotency_key_is_forgotten() {
+    let (mut cluster, key) = start(&FIVE);
+    cluster.silent(&["a"]);
+    for number in 0..200 {
+        cluster.send_request("d", idempotent(&key, &number.to_string(), number)).expect("another owner takes it");
+    }
+    cluster.silent(&[]);
+    deliver_forwards(&mut cluster, &key);
+    cluster.run(6_000);
+    assert_eq!(run(&mut cluster, "b", &key, "get"), "199");
+}
+
+#[test]
+fn a_wrong_clock_costs_a_forwarded_write_one_renewal() {
+    for (ahead_ms, renewals) in [(0, 0), (10, 0), (-10, 0), (500, 1), (-500, 1), (86_400_000, 1)] {
+        let (mut cluster, key) = start(&FIVE);
+        skew(&mut cluster, ahead_ms);
+        assert_eq!(run(&mut cluster, "d", &key, "put 1"), "1", "{ahead_ms}");
+        assert_eq!(cluster.count_sent(is_renewal), renewals, "{ahead_ms}");
+    }
+}
+
+#[test]
+fn of_combined_changes_only_the_abandoned_ones_are_dropped() {
+    for abandoned in 1..4 {
+        let (mut cluster, key) = start(&THREE);
+        let tokens = [1, 2, 4, 8].map(|amount| cluster.request("a", parse(&key, &format!("add {amount}"))));
+        cluster.step("a", Input::Abandoned { token: tokens[abandoned] });
+        cluster.run(100);
+        let dropped: Vec<_> = (0..4).filter(|index| cluster.replies[&tokens[*index]].is_err()).collect();
+        assert_eq!(dropped, [abandoned]);
+        assert_eq!(run(&mut cluster, "a", &key, "get"), (15 - (1 << abandoned)).to_string());
+    }
+}
+
+#[test]
+fn writes_from_a_node_that_is_cut_off_delay_others_by_at_most_its_first_silence() {
+    let (mut cluster, key) = start(&FIVE);
+    skew(&mut cluster, 500);
+    cluster.loses = is_renewal;
+    for _ in 0..20 {
+        cluster.request("d", put(&key, "1"));
+    }
+    cluster.run(10);
+    let token = cluster.request("a", put(&key, "2"));
+    cluster.run(1_500);
+    assert_eq!(shown(&cluster.replies[&token]), "2");
+}
+
+/// Starts three nodes, and returns a key of the Redis port whose first owner is `a`.
+fn start_for_redis() -> (Cluster, Key) {
+    let (cluster, _) = start(&THREE);
+    let mut keys = (0..).map(|number| Key::new(&format!("redis/0/{number}")).expect("a valid key"));
+    let key = keys.find(|key| cluster.rings.ring().walk(Position::of(key)).eq(&THREE.map(node)));
+    (cluster, key.expect("there are many keys"))
+}
+
+#[test]
+fn simultaneous_increments_of_a_redis_key_return_different_numbers() {
+    let (mut cluster, key) = start_for_redis();
+    let mut numbers = BTreeSet::new();
+    for _ in 0..10 {
+        let tokens = THREE.map(|at| cluster.request(at, parse(&key, "add 1")));
+        cluster.run(40);
+        numbers.extend(tokens.map(|token| shown(&cluster.replies[&token])));
+    }
+    assert_eq!(numbers, (1..=30).map(|number| number.to_string()).collect());
+}
+
+#[test]
+fn an_increment_is_taken_back_from_a_silent_first_owner_and_counts_once() {
+    let (mut cluster, key) = start_for_redis();
+    cluster.silent(&["a"]);
+    assert_eq!(run(&mut cluster, "c", &key, "add 1"), "1");
+    cluster.silent(&[]);
+    deliver_forwards(&mut cluster, &key);
+    cluster.run(2_000);
+    assert_eq!(run(&mut cluster, "a", &key, "get"), "1");
+}
