@@ -6,9 +6,11 @@ use super::readiness::NO_MEMBER;
 use super::requests::Caller;
 use crate::event::EventKind;
 use crate::id::{GroupId, NodeId, RaftMemberId};
+use crate::lease::Grant;
 use crate::message::{ClockReport, Envelope, Message, StrongMessage};
 use crate::raft::Term;
 use crate::storage::{Storage, StorageError};
+use crate::transaction::StrongRequest;
 
 impl<S: Storage> Strong<S> {
     pub(super) fn on_message(&mut self, from: &NodeId, envelope: Envelope) -> Result<(), StorageError> {
@@ -77,9 +79,7 @@ impl<S: Storage> Strong<S> {
             StrongMessage::Leads { group, term, leader } => self.on_leader(from, group, term, leader)?,
             StrongMessage::LeadsNot { term } => requests.on_not_leader(now, replica, from, term),
             StrongMessage::Ask { request, body } => self.on_request(Caller::Node(from.clone(), request), None, *body),
-            StrongMessage::ForwardWrite { grant, body } => {
-                self.on_request(Caller::Node(from.clone(), grant.request), Some(grant), *body);
-            }
+            StrongMessage::ForwardWrite { grant, body } => self.on_forwarded_write(from, grant, *body),
             StrongMessage::RenewLease(renewal) => requests.on_renewal(context, from, renewal),
             StrongMessage::LeaseAnswer { renewal, left } => requests.on_lease_answer(now, from, renewal, left),
             StrongMessage::Answer { request, reply } => requests.on_response(context, request, *reply),
@@ -110,6 +110,10 @@ impl<S: Storage> Strong<S> {
         if let Some(replica) = self.membership.replica_of(group) {
             replica.on_clock_report(self.context.now(), from, term, report);
         }
+    }
+
+    fn on_forwarded_write(&mut self, from: &NodeId, grant: Grant, request: StrongRequest) {
+        self.on_request(Caller::Node(from.clone(), grant.request), Some(grant), request);
     }
 
     fn on_readiness_query(&mut self, from: &NodeId, group: GroupId) {
