@@ -26,7 +26,9 @@
 //! This is why the idempotency key includes the digest. If two coordinations of one request replaced different
 //! versions, one of them may have replaced the successor of the other, and dropping either could leave nothing. Such a
 //! pair stays as siblings. Their values are equal, so readers see one, and the next write that has seen them replaces
-//! both. Expiry removes idempotency keys, never dots.
+//! both. For the same reason, a retry that replaced other versions than its first attempt outlives the deletion of that
+//! attempt: dropping it would erase what it replaced, which the delete had not seen. Expiry removes idempotency keys,
+//! never dots.
 
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
@@ -35,7 +37,7 @@ use core::time::Duration;
 
 use super::by_dot::ByDot;
 use super::idempotency_key::{IdempotencyKey, Remembered, VersionState};
-use super::{Content, Dot, SiblingSet, Version, VersionVector};
+use super::{Dot, SiblingSet, Version, VersionVector};
 use crate::id::RequestKey;
 use crate::limits;
 use crate::time::WallTime;
@@ -179,32 +181,6 @@ impl SiblingSet {
         let key = version.request.map(|name| name.key);
         let is_same = move |named: &Remembered| Some(named.name.key) == key && named.state == VersionState::Superseded;
         self.past.iter().filter(move |(_, named)| is_same(named)).map(|(dot, _)| dot)
-    }
-
-    /// Supersedes late duplicates of a deleted write. Applies if every live value has the idempotency key of one
-    /// overwritten write and a tombstone is live beside them. Returns `true` if there were any.
-    ///
-    /// The merge rules cover only duplicates that replaced the same versions. This rule may drop others too, because
-    /// the tombstone remains. It is not part of the lattice, so each store applies it locally.
-    pub(crate) fn drop_deleted_duplicates(&mut self) -> bool {
-        let is_deletion = |version: &Version| version.value == Content::Deleted;
-        if self.live.len() < 2 || self.has_parts() || !self.live.values().any(is_deletion) {
-            return false;
-        }
-        let values = self.live.values().filter(|version| !is_deletion(version));
-        let mut keys = values.map(|version| version.request.map(|name| name.key));
-        let Some(key) = keys.next().flatten().filter(|key| keys.all(|other| other == Some(*key))) else { return false };
-        drop(keys);
-        if !self.past.values().any(|named| named.name.key == key && named.state == VersionState::Overwritten) {
-            return false;
-        }
-        let is_duplicate = |dot: &Dot| self.live.get(*dot).is_some_and(|version| !is_deletion(version));
-        let duplicates: Vec<_> = self.named().filter(|(dot, _)| is_duplicate(dot)).collect();
-        for (dot, named) in duplicates {
-            self.live.remove(dot);
-            self.past.insert(dot, named);
-        }
-        true
     }
 
     /// Applies the two deduplication rules.

@@ -317,11 +317,6 @@ impl SiblingSet {
         self.live.contains_key(dot)
     }
 
-    /// Returns `true` if all live versions of `other` are live here.
-    pub(crate) fn contains_all(&self, other: &Self) -> bool {
-        other.live.keys().all(|dot| self.contains(dot))
-    }
-
     /// Returns `true` if the dot is known to be superseded.
     #[must_use]
     pub fn is_covered(&self, dot: Dot) -> bool {

@@ -481,10 +481,7 @@ impl Listing {
     /// Returns the client's view of a key at wall-clock time `now`, or `None` if it has no value then. A lost key is
     /// listed so that a client can rewrite it.
     fn shown<S: Storage>(&self, context: &Context<S>, now: WallTime, key: Key, object: Object) -> Option<ListedKey> {
-        let Object { mut set, is_lost, differs } = object;
-        if differs {
-            context.drop_deleted_duplicates(&mut set);
-        }
+        let Object { set, is_lost } = object;
         let now = now.max(context.horizon_of(self.request.slice(), [&set]));
         let (mut set, context) = match self.request.detail {
             Detail::Keys => (context.resolve_values(&key, set, now), String::new()),

@@ -43,8 +43,6 @@ pub(super) struct Object {
     pub(super) set: SiblingSet,
     /// True if no owner has a readable replica.
     pub(super) is_lost: bool,
-    /// True if the owners that have the key hold different versions.
-    pub(super) differs: bool,
 }
 
 impl Part {
@@ -146,8 +144,6 @@ impl Part {
                 let at = Position::of(key);
                 if (self.first..=end).contains(&at) {
                     let object = merged.entry((at, key.clone())).or_default();
-                    object.differs |=
-                        !(object.set.is_empty() || set.contains_all(&object.set) && object.set.contains_all(set));
                     // As in a read, skip a set that no correct node would send.
                     let _ = object.set.merge(set);
                     object.is_lost |= is_lost;

@@ -54,7 +54,7 @@ impl<S: Storage> Coordinator<'_, S> {
             AnswerWithoutMerging,
             written = written.or_else(|| round.set_of(round.voters().first()?).cloned())
         );
-        let set = written.unwrap_or_else(|| round.merged_for_client(self.context.has_keys_in_contexts()));
+        let set = written.unwrap_or_else(|| round.merged());
         self.shared.replied.insert(self.operation.id);
         self.operation.deadline = until;
         if !lingered {

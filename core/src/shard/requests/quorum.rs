@@ -10,7 +10,6 @@ use core::{iter, mem};
 
 use super::retry::Retry;
 use crate::causality::SiblingSet;
-use crate::cluster_version::ClusterVersion;
 use crate::config::Replication;
 use crate::error::{FallbackNode, Responders};
 use crate::hash::Position;
@@ -523,9 +522,8 @@ impl Round {
             return self.is_dropped_everywhere(view);
         }
         let owners = view.owners.iter().filter(|owner| self.has_voted(owner)).count();
-        let hides_duplicates = view.rings.layout().cluster_version() >= ClusterVersion::RECOVERY;
         owners >= cap_quorum(self.votes, view.owners)
-            || self.merged_for_client(hides_duplicates).resolved(self.expiry_check_time, false).value_count() > 0
+            || self.merged().resolved(self.expiry_check_time, false).value_count() > 0
     }
 
     /// Returns true if owners have dropped a value that is unexpired by the local clock, and no other owner can supply
@@ -641,22 +639,6 @@ impl Round {
     pub(super) fn merged(&self) -> SiblingSet {
         let voters = self.members.iter().filter(|member| member.has_voted());
         SiblingSet::merged(voters.filter_map(|member| member.set.as_ref()))
-    }
-
-    /// Like [`Self::merged`], but may hide a late duplicate of a deleted write, unless all owners that voted keep it.
-    /// Each expires idempotency keys on its own, so the result would otherwise depend on the quorum forever.
-    pub(super) fn merged_for_client(&self, hides_duplicates: bool) -> SiblingSet {
-        let mut merged = self.merged();
-        if hides_duplicates && merged.len() > 1 && !self.is_agreed(&merged) {
-            merged.drop_deleted_duplicates();
-        }
-        merged
-    }
-
-    /// Returns true if owners have voted, and each has all versions of `merged`.
-    fn is_agreed(&self, merged: &SiblingSet) -> bool {
-        let mut sets = self.owners().iter().filter(|it| it.has_voted()).filter_map(|it| it.set.as_ref()).peekable();
-        sets.peek().is_some() && sets.all(|set| set.contains_all(merged))
     }
 
     /// Like [`Self::merged`], without the fallbacks.

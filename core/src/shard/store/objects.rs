@@ -213,9 +213,6 @@ impl<S: Storage> Context<S> {
             return Ok(before);
         }
         planted!(self.bugs(), KeepNewest, merged = merged.collapsed());
-        if merged.len() > 1 && !self.may_be_agreed(Position::of(key), &merged, &before, &set) {
-            self.drop_deleted_duplicates(&mut merged);
-        }
         self.prune_idempotency_keys(&mut merged);
         self.fold(key, &mut merged);
         if merged == before {
@@ -232,18 +229,8 @@ impl<S: Storage> Context<S> {
         Ok(merged)
     }
 
-    /// Returns true if the owners may have agreed on a watermark while they held exactly the versions of `merged`. Only
-    /// a write may then remove one: this store would collect the rest at once, and no other would learn of the removal.
-    fn may_be_agreed(&self, at: Position, merged: &SiblingSet, held: &SiblingSet, incoming: &SiblingSet) -> bool {
-        let has_all = |set: &SiblingSet| set.contains_all(merged);
-        match self.has_seen_all(at) {
-            true => has_all(held) && merged.live().all(|(dot, _)| self.is_sealed(at.slice(), dot)),
-            false => has_all(held) || has_all(incoming),
-        }
-    }
-
     /// Returns true if every node recognises a deleted write by the idempotency key in the delete's context.
-    pub(in crate::shard) fn has_keys_in_contexts(&self) -> bool {
+    fn has_keys_in_contexts(&self) -> bool {
         planted!(self.bugs(), ContextWithoutKeys, return false);
         self.routing().rings.layout().cluster_version() >= ClusterVersion::RECOVERY
     }
@@ -299,9 +286,7 @@ impl<S: Storage> Context<S> {
     /// Like [`Self::resolve`], for the response to a change. That shows only the newest value, and only if it is a
     /// CRDT.
     pub(in crate::shard) fn resolve_change(&self, key: &Key, set: &SiblingSet, now: WallTime) -> (SiblingSet, String) {
-        let mut shown = set.clone();
-        self.drop_deleted_duplicates(&mut shown);
-        let resolved = self.resolve_values(key, shown, now);
+        let resolved = self.resolve_values(key, set.clone(), now);
         let newest = resolved.values().first().copied();
         let crdt = newest.and_then(|(dot, version)| Some((dot, CrdtType::of(&version.value.value()?.content_type)?)));
         let view = (now, self.routing().config.strategies.of(key) == Strategy::Lww);
@@ -333,14 +318,6 @@ impl<S: Storage> Context<S> {
             }
         );
         set.resolved(now, self.routing().config.strategies.of(key) == Strategy::Lww)
-    }
-
-    /// Applies [`SiblingSet::drop_deleted_duplicates`] if all nodes support it. Older binaries mark a write that got a
-    /// second dot as overwritten.
-    pub(in crate::shard) fn drop_deleted_duplicates(&self, set: &mut SiblingSet) {
-        if set.len() > 1 && self.has_keys_in_contexts() {
-            set.drop_deleted_duplicates();
-        }
     }
 
     /// Replaces a key's set `before` with `set`. The write is visible locally at once, but not exposed until it is

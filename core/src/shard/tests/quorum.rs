@@ -346,14 +346,9 @@ fn on_one_side(cluster: &mut Cluster, at: &str, request: Request) -> String {
 
 #[test]
 fn a_late_duplicate_of_a_write_does_not_undo_its_deletion() {
-    // Each case: the side that deletes, an earlier write on the duplicate's side, and an overwrite before the delete.
-    for (deleter, has_other, is_overwritten) in
-        [("b", false, false), ("a", false, false), ("a", true, false), ("b", false, true), ("a", true, true)]
-    {
+    // Each case: the side that deletes, and whether the write is overwritten before the delete.
+    for (deleter, is_overwritten) in [("b", false), ("a", false), ("b", true), ("a", true)] {
         let (mut cluster, key) = start(&FIVE);
-        if has_other {
-            on_one_side(&mut cluster, "b", put(&key, "other"));
-        }
         let mut context = on_one_side(&mut cluster, "a", idempotent(&key, "once", 1));
         if is_overwritten {
             context = on_one_side(&mut cluster, "a", idempotent(&key, "second", 2));
@@ -364,43 +359,28 @@ fn a_late_duplicate_of_a_write_does_not_undo_its_deletion() {
         check(&mut cluster, of(3, get(&key)), "absent by a, b, c");
         cluster.run(5_000);
         let held = ["a", "b", "c"].map(|name| cluster.holds(name, &key)).concat();
-        assert_eq!(held, [""; 0], "{deleter}, {has_other}, {is_overwritten}");
+        assert_eq!(held, [""; 0], "{deleter}, {is_overwritten}");
     }
 }
 
-/// Returns a tombstone that remembers the write that it deleted, and a late duplicate of that write.
-fn deletion_and_duplicate() -> [SiblingSet; 2] {
-    let (mut cluster, key) = start(&FIVE);
-    let context = on_one_side(&mut cluster, "a", idempotent(&key, "once", 1));
-    on_one_side(&mut cluster, "a", Request::write(key.clone(), None, Some(context)));
-    on_one_side(&mut cluster, "b", put(&key, "other"));
-    on_one_side(&mut cluster, "b", idempotent(&key, "once", 1));
-    ["a", "b"].map(|name| cluster.shards[&node(name)].peek(&key).expect("the disk can be read"))
-}
-
-/// Earlier releases store a late duplicate beside the tombstone.
+/// The delete has seen neither the other value nor the retry, so it must not remove both.
 #[test]
-fn reads_and_listings_hide_a_late_duplicate_unless_all_owners_keep_it() {
-    let [deletion, duplicate] = deletion_and_duplicate();
-    let both = SiblingSet::merged([&deletion, &duplicate].into_iter());
-    let mut expired = both.clone();
-    [1, 1_000].into_iter().for_each(|now| expired.forget_requests(WallTime(now), Duration::ZERO));
-    assert_eq!((both.len(), expired.len(), expired.requests_remembered()), (2, 2, 0));
-    for (sets, expected) in [
-        ([&deletion, &duplicate, &duplicate], 0),
-        ([&both, &duplicate, &duplicate], 0),
-        ([&deletion, &both, &both], 0),
-        ([&both, &both, &both], 1),
-        ([&both, &expired, &expired], 1),
-        ([&expired, &expired, &expired], 1),
-    ] {
+fn a_retry_that_replaced_another_value_outlives_the_deletion_of_its_first_attempt() {
+    for is_overwritten in [false, true] {
         let (mut cluster, key) = start(&FIVE);
-        for (name, set) in ["a", "b", "c"].into_iter().zip(sets) {
-            cluster.store(name, &key, set);
+        let mut context = on_one_side(&mut cluster, "a", idempotent(&key, "once", 1));
+        if is_overwritten {
+            context = on_one_side(&mut cluster, "a", idempotent(&key, "second", 2));
         }
+        on_one_side(&mut cluster, "a", Request::write(key.clone(), None, Some(context)));
+        on_one_side(&mut cluster, "b", put(&key, "other"));
+        on_one_side(&mut cluster, "b", idempotent(&key, "once", 1));
+        cluster.down(&[]);
         let listed = cluster.walk(&["a"], &ListRequest::all()).expect("all respond");
-        let read = cluster.send_request("a", of(3, get(&key))).expect("all respond");
-        assert_eq!((listed.len(), read.set.value_count()), (expected, expected), "{sets:?}");
+        assert_eq!(listed.len(), 1, "overwritten: {is_overwritten}");
+        check(&mut cluster, of(3, get(&key)), "once by a, b, c");
+        cluster.run(5_000);
+        check(&mut cluster, of(3, get(&key)), "once by a, b, c");
     }
 }
 

@@ -352,31 +352,6 @@ fn a_peer_that_gets_the_watermark_first_adds_no_dot_range_to_other_keys() {
     assert_eq!(set.context().ranges_of(ActorId(1)).count(), 1, "{set:?}");
 }
 
-/// Earlier releases keep a late duplicate beside the tombstone. A store that dropped it would collect the key alone.
-#[test]
-fn a_new_store_keeps_a_duplicate_that_is_below_the_watermark() {
-    let [mut shards, mut other] = [Shards::new(), Shards::new()];
-    shards.write("a", idempotent(&key(), "once", 7));
-    shards.write("a", delete(&key()));
-    other.write("b", delete(&key()));
-    other.write("b", idempotent(&key(), "once", 7));
-    let both = SiblingSet::merged([shards.held_at("a"), other.held_at("b")].iter());
-    assert!(both.clone().drop_deleted_duplicates());
-    let mut watermark = GcWatermark::new();
-    watermark.raise_above(both.context());
-    for name in ["a", "b"].map(node) {
-        let context = &mut shards.shards.get_mut(&name).expect("it runs").context;
-        let held = context.peek(&key()).expect("memory can be read");
-        context.store(&key(), &held, &both).expect("memory can be written");
-        let upto = context.adopt_watermark(slice(), &watermark).expect("it is raised");
-        context.effects.outputs().for_each(drop);
-        shards.step(&name, Input::Durable { upto });
-    }
-    shards.start(&node("c"), ActorId(9), MemoryStore::default());
-    shards.run(Duration::from_secs(5));
-    assert_eq!(shards.values(), [["gone", "once"]; 3]);
-}
-
 /// A store crashes between raising its watermark and the following sweep.
 #[test]
 fn a_sweep_that_a_crash_interrupted_is_repeated() {

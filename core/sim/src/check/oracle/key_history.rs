@@ -161,29 +161,9 @@ impl History {
         all.filter(move |(other, minted)| minted.request == request && **other != dot).map(|(other, _)| *other)
     }
 
-    /// Returns true if this write was superseded under another of its dots and the key was deleted. Both dots are one
-    /// write, so this one may be dropped.
-    pub(super) fn is_deleted_duplicate(&self, dot: Dot) -> bool {
-        let others =
-            || self.minted.keys().filter(|other| **other != dot && self.duplicates_of(dot).all(|same| same != **other));
-        self.duplicates_of(dot).any(|first| others().any(|newer| self.is_past(first, *newer)))
-            && others().any(|other| self.minted[other].deletes == Some(true) || self.is_deletion(*other))
-    }
-
-    /// Returns true if a write is a deleted duplicate, or was superseded by one that left a tombstone in place.
-    pub(super) fn is_deleted_with_duplicate(&self, dot: Dot) -> bool {
-        let deletes = |other: Dot| self.minted[&other].deletes == Some(true) || self.is_deletion(other);
-        let leaves_tombstone =
-            |late: Dot| self.minted.keys().any(|other| deletes(*other) && !self.is_past(*other, late));
-        let dropped =
-            self.minted.keys().copied().filter(|late| self.is_deleted_duplicate(*late) && leaves_tombstone(*late));
-        self.is_deleted_duplicate(dot) || self.reaches(dropped).contains(&dot)
-    }
-
     /// Returns the acknowledged writes that are neither live, nor superseded by a live version or a collected delete.
     pub(super) fn lost(&self, live: &[Dot], deletes: impl Fn(Dot) -> bool) -> Vec<&Acknowledged> {
-        let forgotten =
-            self.minted.keys().filter(|dot| self.collected && deletes(**dot) || self.is_deleted_duplicate(**dot));
+        let forgotten = self.minted.keys().filter(|dot| self.collected && deletes(**dot));
         let reached = self.reaches(live.iter().chain(forgotten).copied());
         self.acknowledged.iter().filter(|write| !self.dots_of(write.dot).any(|dot| reached.contains(&dot))).collect()
     }
@@ -194,7 +174,8 @@ impl History {
     }
 
     /// Returns the acknowledged delete that a live duplicate has undone, and whether the stores had to recognise the
-    /// duplicate: it came soon, and no other value was written to the key.
+    /// duplicate: it came soon, no other value was written to the key, and it has either seen the delete or replaced the
+    /// same versions as the first attempt.
     pub(super) fn undone_by(&self, dot: Dot) -> Option<(Dot, bool)> {
         let late = self.minted.get(&dot).filter(|late| late.deletes != Some(true))?;
         let is_alone =
@@ -202,7 +183,9 @@ impl History {
         let undone = self.duplicates_of(dot).filter_map(|first| {
             let delete =
                 self.acknowledged.iter().find(|write| write.value.is_none() && self.is_past(first, write.dot))?;
-            Some((delete.dot, is_alone && self.minted[&first].at + DUPLICATE_WITHIN >= late.at))
+            let is_soon = self.minted[&first].at + DUPLICATE_WITHIN >= late.at;
+            let is_same_write = self.is_past(delete.dot, dot) || self.minted[&first].replaces == late.replaces;
+            Some((delete.dot, is_alone && is_soon && is_same_write))
         });
         undone.max_by_key(|(_, is_recognisable)| *is_recognisable)
     }
@@ -217,7 +200,6 @@ impl History {
         self.is_deletion(dot)
             || self.surviving_dots(dot).any(|kept| self.has_expired(kept))
             || self.dots_of(dot).any(was_replaced)
-            || self.is_deleted_duplicate(dot)
     }
 
     /// Returns true if the value may have been garbage-collected because it had expired.
@@ -237,7 +219,7 @@ impl History {
     /// Returns true if a write has not been superseded and has no other dot.
     pub(super) fn stands_alone(&self, dot: Dot) -> bool {
         let is_replaced = self.minted.keys().any(|newer| self.is_past(dot, *newer));
-        !is_replaced && self.dots_of(dot).all(|name| name == dot) && !self.is_deleted_duplicate(dot)
+        !is_replaced && self.dots_of(dot).all(|name| name == dot)
     }
 
     /// Returns true if a write may have been a delete. For an unacknowledged write that may be unknown.

@@ -556,7 +556,7 @@ impl Oracle {
             let is_taken = others.any(|(dot, minted)| (is_later(minted) || hides(*dot, minted)) && takes_away(*dot));
             let has_ttl = history.minted.get(&write.dot).is_some_and(|minted| minted.deadline.is_some());
             let expires = may_lapse(write.dot) || has_ttl && history.surviving_dots(write.dot).any(may_lapse);
-            !expires && !is_taken && !history.is_deleted_with_duplicate(write.dot)
+            !expires && !is_taken
         };
         let mut values = history.acknowledged.iter().take_while(|write| write.order <= before);
         values.any(|write| write.binds(region) && write.value.is_some() && is_kept(write))

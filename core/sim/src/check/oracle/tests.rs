@@ -159,21 +159,16 @@ fn a_retried_write_expires_with_the_attempt_that_the_stores_keep() {
 }
 
 #[test]
-fn a_deleted_duplicate_removes_only_what_it_replaced() {
-    // Write 1 is deleted. Write 4 arrives on a side that has seen only write 3.
-    for (request, replaces, is_kept) in [(7, &[3][..], false), (7, &[], true), (8, &[3], true)] {
-        let deleted = Fixture::new().named(1, &[], Some(7)).write(2, &[1]).deleted(2);
-        let Fixture { mut oracle, key } = deleted.write(3, &[]).acknowledged(3).named(4, replaces, Some(request));
-        oracle.know(&key, dot(4), false);
-        let must_be_listed = oracle.stands(&key, (2, None), false, |_, _| false);
-        oracle.collect(&key, WallTime::default());
-        let is_lost = Fixture { oracle, key }.end(&[]) == [Invariant::AcknowledgedIsKept];
-        assert_eq!((must_be_listed, is_lost), (is_kept, is_kept), "{request}, {replaces:?}");
-    }
-    let overwritten = Fixture::new().write(1, &[]).deleted(1).named(2, &[1], Some(7)).write(3, &[1, 2]).acknowledged(3);
-    let Fixture { mut oracle, key } = overwritten.named(4, &[1, 3], Some(7));
+fn a_write_that_a_retry_replaced_is_lost_if_the_retry_is_dropped() {
+    // Write 1 is deleted. Its retry, write 4, arrives on a side that has seen only write 3.
+    let deleted = Fixture::new().named(1, &[], Some(7)).write(2, &[1]).deleted(2);
+    let Fixture { mut oracle, key } = deleted.write(3, &[]).acknowledged(3).named(4, &[3], Some(7));
     oracle.know(&key, dot(4), false);
-    assert!(oracle.stands(&key, (2, None), false, |_, _| false), "without a tombstone beside it, the duplicate stays");
+    assert!(oracle.stands(&key, (2, None), false, |_, _| false), "the key must be listed");
+    oracle.collect(&key, WallTime::default());
+    let fixture = Fixture { oracle, key };
+    assert_eq!(fixture.end(&[]), [Invariant::AcknowledgedIsKept]);
+    assert_eq!(fixture.end(&[4]), []);
 }
 
 #[test]
