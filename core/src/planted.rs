@@ -208,6 +208,8 @@ pub enum PlantedBug {
     CoverProposedDot,
     /// A write takes effect although its client has given up.
     ApplyLateWrite,
+    /// A write with a context also replaces the other versions that its coordinator holds.
+    ReplaceUnseen,
 }
 
 /// A bug in the replication between regions. A step of a schedule injects it, through a reserved tag of the nodes.
@@ -293,7 +295,7 @@ pub(crate) use planted;
 
 impl PlantedBug {
     /// All bugs.
-    pub const ALL: [Self; 97] = [
+    pub const ALL: [Self; 98] = [
         Self::ForgetHint,
         Self::ReuseDot,
         Self::AcknowledgeCovered,
@@ -391,5 +393,6 @@ impl PlantedBug {
         Self::AcceptWhileProposing,
         Self::CoverProposedDot,
         Self::ApplyLateWrite,
+        Self::ReplaceUnseen,
     ];
 }

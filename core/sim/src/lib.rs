@@ -40,9 +40,7 @@ pub use experiments::bench::Bench;
 pub use experiments::placement::{PartitionsRow, TokensRow};
 pub use experiments::{gossip, growth, pair, soak};
 pub use playback::{player, script};
-pub use schedule::action::{
-    Action, ClientOperation, CrashEffect, DiskFault, MessageFault, Network, RequestOptions, Setting,
-};
+pub use schedule::action::{Action, ClientOperation, CrashEffect, DiskFault, MessageFault, Network, Setting};
 pub use schedule::consistency::ConsistencyOptions;
 pub use schedule::feed::{ConsumerOptions, FEED_SEEDS, FeedAction};
 pub use schedule::file::Recorded;
@@ -50,6 +48,7 @@ pub use schedule::layout_change::LayoutChange;
 pub use schedule::program::ProgramCommand;
 pub(crate) use schedule::regions::uses_regions;
 pub use schedule::regions::{ALL_REGIONS_CLIENT, REGION_SEEDS, RegionAction};
+pub use schedule::request_options::RequestOptions;
 pub use schedule::strong_operation::StrongOperation;
 pub use schedule::workload::{Popularity, Workload};
 pub use schedule::{Schedule, Step};

@@ -16,8 +16,6 @@ use serde_json::json;
 
 /// A change to the protocol shifts the simulator's random draws, so a planted bug's steps get this many timings.
 const TIMINGS: u64 = 20;
-/// The bugs that have a direct test instead of a schedule; `planted.md` names it.
-const TESTED_DIRECTLY: [PlantedBug; 2] = [PlantedBug::DropEarly, PlantedBug::DistrustOwnStore];
 
 fn read(file: &Path) -> Recorded {
     let name = file.display();
@@ -63,8 +61,8 @@ fn seeds_that_have_failed_violate_no_invariant() {
 #[test]
 fn every_planted_bug_violates_an_invariant_that_holds_without_it() {
     let (mut missed, mut controls) = (Vec::new(), Vec::new());
-    let bugs = PlantedBug::ALL.into_iter().filter(|bug| !TESTED_DIRECTLY.contains(bug)).map(|bug| json!(bug));
-    let region_bugs = RegionBug::ALL.iter().filter(|bug| **bug != RegionBug::RemoveChangedRow).map(|bug| json!(bug));
+    let bugs = PlantedBug::ALL.into_iter().map(|bug| json!(bug));
+    let region_bugs = RegionBug::ALL.iter().map(|bug| json!(bug));
     for bug in bugs.chain(region_bugs) {
         let name = bug.as_str().expect("text").to_owned();
         let Recorded { about, mut schedule, .. } = read(&schedules().with_file_name(format!("planted/{name}.json")));

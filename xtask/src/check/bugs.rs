@@ -28,14 +28,9 @@ const QUICK_RUNS: u32 = 60;
 /// A bug that needs a thousand rows, so its schedule cannot be shorter than their writes.
 const MANY_ROWS_BUG: &str = "read_whole_slice";
 
-/// Bugs that the swarm does not find, each with the suite and the name of the test that does.
-const DIRECT_TESTS: [(&str, &[&str], &str); 3] = [
-    ("drop_early", server::UNITS, "shard::tests::transfer::a_former_owner_does_not_drop_early"),
-    ("distrust_own_store", server::PROTOCOL, "layouts::a_joiner_that_distrusts_its_own_store_never_syncs"),
-    ("remove_changed_row", server::PROTOCOL, "regions::a_key_that_changes_while_it_is_confirmed_stays_in_the_outbox"),
-];
 /// Bugs in the replication between regions, searched for in the seeds that have regions.
-const REGION_BUGS: [&str; 5] = [
+const REGION_BUGS: [&str; 6] = [
+    "remove_changed_row",
     "propose_across_regions",
     "keep_obsolete_rows",
     "evict_unreachable_region",
@@ -45,9 +40,10 @@ const REGION_BUGS: [&str; 5] = [
 /// It needs a longer partition than the short runs of `--crdt` have.
 const REGION_GC_BUG: &str = "collect_in_one_region";
 /// Layout bugs, searched for in the swarm that changes the layout about once a second.
-const LAYOUT_BUGS: [&str; 3] = ["two_contents", "vote_after_loss", "fence_late"];
+const LAYOUT_BUGS: [&str; 4] = ["drop_early", "two_contents", "vote_after_loss", "fence_late"];
 /// Bugs that appear only when nodes are permanently lost.
-const LOST_NODE_BUGS: [&str; 5] = [
+const LOST_NODE_BUGS: [&str; 6] = [
+    "distrust_own_store",
     "wait_for_removed",
     "wait_for_nobody",
     "answer_after_sync",
@@ -236,11 +232,6 @@ impl BugSearch<'_> {
     /// Searches for the bug and returns its table row. Exceeded limits are added to `problems`.
     fn row(&self, progress: &Progress, problems: &mut Vec<String>) -> Result<String> {
         let bug = &self.bug;
-        if let Some((_, suite, name)) = DIRECT_TESTS.iter().find(|(tested, ..)| tested == bug) {
-            let report = command::output(server::tests(self.workspace, suite).args(["--", "--exact", name]))?;
-            ensure!(report.contains(" 1 passed;"), "the core has no test {name}");
-            return Ok(format!("| `{bug}` | none | the test `{name}` | | | |\n"));
-        }
         let swarm = self.mode().unwrap_or("ordinary");
         let mut catches = Vec::new();
         let firsts = if self.is_quick { &FIRST_SEEDS[..1] } else { &FIRST_SEEDS };

@@ -27,15 +27,17 @@ struct Mode {
     exhaustive: u64,
     /// Fresh seeds, in a sweep.
     sweep: u64,
+    /// The share of the histories, in percent, that an exemption may excuse with the fixed seeds.
+    excused_max: u8,
 }
 
 /// The protocol tests already run many seeds of the first two modes.
 const MODES: [Mode; 5] = [
-    Mode { flag: None, usual: 2, exhaustive: 60, sweep: 10_000 },
-    Mode { flag: Some("--liveness"), usual: 2, exhaustive: 30, sweep: 1_000 },
-    Mode { flag: Some("--reconfigure"), usual: 2, exhaustive: 12, sweep: 1_000 },
-    Mode { flag: Some("--strong"), usual: 16, exhaustive: 60, sweep: 2_000 },
-    Mode { flag: Some("--crdt"), usual: 24, exhaustive: 100, sweep: 5_000 },
+    Mode { flag: None, usual: 2, exhaustive: 60, sweep: 10_000, excused_max: 10 },
+    Mode { flag: Some("--liveness"), usual: 2, exhaustive: 30, sweep: 1_000, excused_max: 10 },
+    Mode { flag: Some("--reconfigure"), usual: 2, exhaustive: 12, sweep: 1_000, excused_max: 10 },
+    Mode { flag: Some("--strong"), usual: 16, exhaustive: 60, sweep: 2_000, excused_max: 10 },
+    Mode { flag: Some("--crdt"), usual: 24, exhaustive: 100, sweep: 5_000, excused_max: 10 },
 ];
 /// The number of `--slow-links` seeds in a sweep. The protocol tests run fixed ones.
 const SLOW_LINK_SEEDS: u64 = 1_000;
@@ -82,11 +84,13 @@ pub(crate) fn run(workspace: &Workspace, progress: &mut Progress, options: &Opti
 /// Runs seeds of each mode, above those of the protocol tests. They are fixed, so that no unrelated edit hides a failure.
 pub(crate) fn slice(workspace: &Workspace, progress: &mut Progress, depth: Depth) -> Result<Outcome> {
     let binary = server::for_tests(workspace, progress)?;
-    let modes = MODES.map(|mode| match depth {
-        Depth::Usual => (mode.flag, mode.usual),
-        Depth::Exhaustive => (mode.flag, mode.exhaustive),
-    });
-    run_modes(workspace, &binary, Some("--seed=101"), modes)
+    run_modes(workspace, &binary, Some("--seed=101"), |mode| {
+        let seeds = match depth {
+            Depth::Usual => mode.usual,
+            Depth::Exhaustive => mode.exhaustive,
+        };
+        vec![format!("--seeds={seeds}"), format!("--excused-max={}", mode.excused_max)]
+    })
 }
 
 impl Sweep {
@@ -99,10 +103,13 @@ impl Sweep {
         let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
         for first in [RAFT_SETTINGS_SEEDS_FROM, SLOW_READ_SEEDS_FROM, REGION_SEEDS_FROM, FEED_SEEDS_FROM] {
             let first = format!("--seed={}", first + now.as_secs());
-            let modes = MODES.map(|mode| (mode.flag, self.seeds.unwrap_or(mode.sweep / 5)));
-            run_modes(workspace, binary, Some(&first), modes)?;
+            run_modes(workspace, binary, Some(&first), |mode| self.arguments(mode.sweep / 5))?;
         }
-        run_modes(workspace, binary, None, MODES.map(|mode| (mode.flag, self.seeds.unwrap_or(mode.sweep))))
+        run_modes(workspace, binary, None, |mode| self.arguments(mode.sweep))
+    }
+
+    fn arguments(&self, default_seeds: u64) -> Vec<String> {
+        vec![format!("--seeds={}", self.seeds.unwrap_or(default_seeds))]
     }
 }
 
@@ -110,20 +117,20 @@ fn run_modes(
     workspace: &Workspace,
     binary: &Path,
     first: Option<&str>,
-    modes: [(Option<&str>, u64); 5],
+    arguments: impl Fn(&Mode) -> Vec<String>,
 ) -> Result<Outcome> {
     let (scratch, mut failures) = (workspace.target().join("sweep"), Vec::new());
     directory::remove(&scratch)?;
     directory::create(&scratch)?;
-    for (mode, seeds) in modes {
+    for mode in &MODES {
         let mut sim = Command::new(binary);
-        sim.args(["sim", &format!("--seeds={seeds}"), "--minimize", "--minimize-runs=200"]).args(first).args(mode);
+        sim.args(["sim", "--minimize", "--minimize-runs=200"]).args(arguments(mode)).args(first).args(mode.flag);
         let output = sim.current_dir(&scratch).stderr(Stdio::inherit()).output().context("cannot start quorate sim")?;
         let report = String::from_utf8_lossy(&output.stdout);
         print!("{report}");
         let verdict = report.lines().last().unwrap_or_default();
         if let Some((seed, _)) = violation(verdict) {
-            keep_failure(workspace.root(), &scratch, seed, mode)?;
+            keep_failure(workspace.root(), &scratch, seed, mode.flag)?;
             println!("Commit the changes in core/tests: the tests now fail until seed {seed} is fixed.");
         }
         failures.extend((!output.status.success()).then(|| format!("{verdict} ({})", output.status)));

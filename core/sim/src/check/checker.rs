@@ -20,6 +20,7 @@ use super::loss_budget::Losses;
 use super::oracle::Oracle;
 use super::outages::Outages;
 use super::rejections::Rejections;
+use super::replacements::Replacements;
 use super::replications::Replications;
 use super::sessions::Sessions;
 use super::verdict::{CoverageMark, Fault, Tally, Violation};
@@ -39,6 +40,7 @@ pub(crate) struct Checker {
     pub(super) growth: Growth,
     pub(super) outages: Outages,
     pub(super) rejections: Rejections,
+    pub(crate) replacements: Replacements,
     pub(crate) losses: Losses,
     /// The session histories of the clients, if they are tracked.
     pub(crate) sessions: Option<Box<Sessions>>,
@@ -47,6 +49,8 @@ pub(crate) struct Checker {
     pub(super) region_added: BTreeMap<RegionId, Time>,
     /// The later writes of coordinators that had not learnt of that region.
     pub(super) minted_without_region: BTreeSet<(RegionId, Key, Dot)>,
+    /// The time at which the latest forced layout was first seen.
+    pub(super) forced_at: Option<Time>,
     /// The ids of all observed layouts.
     pub(super) layouts: BTreeSet<LayoutId>,
     /// The latest wall-clock time that the clocks of all owners have reached.
@@ -74,11 +78,13 @@ impl Checker {
             growth: Growth::default(),
             outages: Outages::default(),
             rejections: Rejections::default(),
+            replacements: Replacements::default(),
             losses: Losses::new(replication),
             sessions: watched.then(Box::default),
             replications: Replications::new(replication),
             region_added: BTreeMap::new(),
             minted_without_region: BTreeSet::new(),
+            forced_at: None,
             layouts: BTreeSet::new(),
             passed: WallTime::default(),
             clocks: ClockHistory::default(),

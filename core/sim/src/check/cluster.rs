@@ -5,7 +5,7 @@ use alloc::sync::Arc;
 use alloc::vec::Vec;
 use core::time::Duration;
 
-use quorate_core::causality::Dot;
+use quorate_core::causality::{Dot, Version};
 use quorate_core::config::Strategy;
 use quorate_core::event::{Event, EventKind, MessageKind};
 use quorate_core::hash::Position;
@@ -92,6 +92,9 @@ impl Checker {
             return;
         }
         let LayoutId { epoch, version, hash } = rings.id;
+        if self.contents.last_key_value().is_some_and(|((newest, _), _)| epoch > *newest) {
+            self.forced_at = Some(cluster.now);
+        }
         if *self.contents.entry((epoch, version)).or_insert(hash) != hash {
             self.breaks(Invariant::OneContent, cluster.now, format!("two different layouts have version {version}"));
         }
@@ -135,12 +138,16 @@ impl Checker {
         handling: Option<MessageKind>,
     ) {
         if let EventKind::LeftoverDropped { key } = &event.kind {
+            self.check_handoff(cluster, host, key);
             let owners: SortedSet<HostIndex> = cluster.owners_of(key).into_iter().collect();
             self.losses.hand_over(host, Some(key), |_| owners.clone());
         }
         self.observe(cluster, event, handling);
         match &event.kind {
-            EventKind::Minted { key, dot, request, .. } => self.check_mint(cluster, host, key, *dot, request.is_some()),
+            EventKind::Minted { key, dot, replaces, request } => {
+                let version = self.check_mint(cluster, host, key, *dot, request.is_some());
+                self.check_replaced_versions(cluster, key, *dot, replaces, version.as_ref());
+            }
             EventKind::MemberChanged { change } => self.outages.note(&event.node, change, cluster.now),
             EventKind::LeftoverDropped { key } => self.growth.note_handoff(&event.node, key),
             EventKind::FloorRaised { slice } => self.note_missed_seals(cluster, host, *slice),
@@ -161,13 +168,21 @@ impl Checker {
     }
 
     /// Checks a write that got its dot on this node. The store has it by now, unless it rejected it or no longer owns
-    /// the key.
-    fn check_mint(&mut self, cluster: &Cluster, host: HostIndex, key: &Key, dot: Dot, is_named: bool) {
+    /// the key. Returns its version if it is live there.
+    fn check_mint(
+        &mut self,
+        cluster: &Cluster,
+        host: HostIndex,
+        key: &Key,
+        dot: Dot,
+        is_named: bool,
+    ) -> Option<Version> {
         self.writers.insert(dot.actor, host);
         self.note_unknown_regions(&cluster.hosts[host], key, dot);
         let stored = shard::load(cluster.hosts[host].store_of(Position::of(key).slice()).memory(), key);
         let Some(set) = stored.ok().filter(|set| set.context().covers(dot)) else {
-            return self.growth.note_unstored(key, dot);
+            self.growth.note_unstored(key, dot);
+            return None;
         };
         let grown =
             self.growth.check((&self.oracle, &mut self.excuses), cluster.now, &cluster.hosts[host], key, dot, &set);
@@ -181,6 +196,7 @@ impl Checker {
             .filter(|_| is_judged)
             .and_then(|(_, version)| self.oracle.check_effect(cluster.now, key, dot, version.value.value()));
         self.report(effect);
+        written.map(|(_, version)| version.clone())
     }
 
     /// Records that a node has left the cluster. The current owners take over responsibility for its data.

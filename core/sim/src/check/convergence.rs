@@ -49,6 +49,7 @@ impl Checker {
         self.growth.prune(&gone);
         self.excuses.prune(&gone);
         self.rejections.prune(before);
+        self.replacements.prune(&gone, before);
         self.losses.prune(|key, dot| self.oracle.minted_at(key, dot).is_some());
         gone
     }

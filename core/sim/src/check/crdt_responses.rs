@@ -18,6 +18,7 @@ use quorate_core::time::Time;
 use super::checker::Checker;
 use super::crdt::{Acknowledgement, Reading, changes_expiry};
 use super::invariant::Invariant;
+use super::replacements::rejects_late_writes;
 use super::responses::quorum_region;
 use crate::clients::{Attempt, ClientCall};
 use crate::world::Cluster;
@@ -39,13 +40,15 @@ fn has_spare_owner(cluster: &Cluster, open: &Attempt, quorum: usize) -> bool {
 
 impl Checker {
     /// Records that a client sends a write. The oracle of plain values does not check a key with changes.
-    pub(crate) fn begin_write(&mut self, token: Token, call: &Arc<ClientCall>, request: &Request, now: Time) {
-        self.losses.begin(token, call.key().clone());
+    pub(crate) fn begin_write(&mut self, cluster: &Cluster, token: Token, call: &Arc<ClientCall>, request: &Request) {
+        let now = cluster.now;
+        self.losses.begin(token, call.key().clone(), call.options.quorum);
         let has_context = matches!(request.operation, Operation::Write { context: Some(_), .. });
         if self.crdts.begin(token, call, has_context, now) {
             self.oracle.exempt(call.key());
         } else {
             self.rejections.begin(call, now);
+            self.replacements.begin(token, request, now, rejects_late_writes(cluster));
         }
     }
 

@@ -18,9 +18,9 @@ use super::verdict::Violation;
 use crate::clients::Consumer;
 use crate::world::{Cluster, true_wall};
 
-/// Returns the values that no clock has seen expire. Expiry emits nothing, so a consumer may still hold the others.
-fn lasting(set: &SiblingSet, latest: WallTime) -> BTreeSet<&Content> {
-    set.values().into_iter().map(|(_, version)| &version.value).filter(|value| !value.is_expired(latest)).collect()
+/// Returns the values that have not expired by a time. Expiry emits nothing, so a consumer drops the others itself.
+fn lasting(set: &SiblingSet, by: WallTime) -> BTreeSet<&Content> {
+    set.values().into_iter().map(|(_, version)| &version.value).filter(|value| !value.is_expired(by)).collect()
 }
 
 /// The time within which the expiry of a part of a CRDT is logged and read, while the clocks agree.
@@ -42,18 +42,19 @@ impl Checker {
             let [held, stored] = [consumer, fresh].map(|it| it.keys.get(key).unwrap_or(&none));
             let recently =
                 true_wall(consumer.caught_up_at.min(fresh.caught_up_at).unwrap_or_default()).before(LOGGED_WITHIN);
-            if lasting(held, latest) == lasting(stored, latest)
-                || expires_partly(cluster, key, recently..=true_wall(cluster.now))
-            {
+            let now = true_wall(cluster.now);
+            if lasting(held, now) == lasting(stored, now) {
                 continue;
             }
             let is_lost = self.oracle.has_lost_unacknowledged(key, held, stored);
             let skew = self.clocks.skew();
+            let has_expired_early = lasting(held, latest) == lasting(stored, latest);
             let is_skewed = skew > 2 * RIGHT_WITHIN && expires_partly(cluster, key, WallTime::default()..=latest);
             let is_trimmed = consumer.has_skipped && self.oracle.lacks_only_sloppy_writes(key, held, stored);
             let exemptions = [
+                (Exemption::RecentExpiry, expires_partly(cluster, key, recently..=now)),
+                (Exemption::ClockSkew, has_expired_early || is_skewed),
                 (Exemption::LostUnacknowledged, is_lost),
-                (Exemption::ClockSkew, is_skewed),
                 (Exemption::TrimmedSloppyWrite, is_trimmed),
             ];
             if !self.excuses.excuse(key, &exemptions) {

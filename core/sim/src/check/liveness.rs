@@ -95,6 +95,28 @@ pub(crate) fn can_settle_among(cluster: &Cluster, checker: &Checker, nodes: &[Ho
     needed < r.min(w) && (lost.len() < w || is_forced) && checker.losses.pulling().all(is_whole)
 }
 
+/// Returns true if nodes have only joined, and no store has lost anything. A new owner then trusts its own store for
+/// the writes since it joined, and former owners still have the earlier ones, so it can pull even if it is not synced.
+pub(crate) fn has_only_grown(checker: &Checker) -> bool {
+    let changes = [Fault::Leave, Fault::Remove, Fault::Weigh, Fault::Revert, Fault::Replace, Fault::Force];
+    checker.losses.is_nothing_lost() && !changes.iter().any(|change| checker.tally.faults.contains_key(change))
+}
+
+/// Describes one of these nodes that has not pulled all that it owns under the newest layout.
+pub(crate) fn unsynced_among(cluster: &Cluster, nodes: &[HostIndex]) -> Option<String> {
+    let newest = cluster.rings()?.newest();
+    for host in nodes.iter().map(|host| &cluster.hosts[*host]) {
+        let Some(role) = newest.layout.role(&host.node) else { continue };
+        for slice in Slice::all() {
+            let is_owner = newest.ring.arcs_of(slice).any(|(_, owners)| owners.contains(&host.node));
+            if is_owner && !shard::was_synced_under(host.store_of(slice), role.store, slice, newest.id.version) {
+                return Some(format!("{} has not pulled slice {}", host.node, slice.number()));
+            }
+        }
+    }
+    None
+}
+
 /// Describes one of these nodes that is not serving or has a layout change in progress.
 pub(crate) fn unsettled_among(cluster: &Cluster, nodes: &[HostIndex]) -> Option<String> {
     nodes.iter().map(|host| &cluster.hosts[*host]).filter(|host| !host.left).find_map(|host| {

@@ -13,6 +13,7 @@ use quorate_core::causality::Dot;
 use quorate_core::config::Replication;
 use quorate_core::id::{Key, Token};
 use quorate_core::sorted::{SortedMap, SortedSet};
+use quorate_core::time::Time;
 
 use crate::world::HostIndex;
 
@@ -57,8 +58,8 @@ pub(crate) struct Losses {
     open: SortedMap<Token, Open>,
     /// Stores that lost all data and have not been seen recovered since.
     pulling: SortedSet<HostIndex>,
-    /// Stores that have lost anything during the run.
-    ever_lost: SortedSet<HostIndex>,
+    /// The time of each store's latest loss of one key, or of unknown keys for `None`.
+    lost_at: BTreeMap<(HostIndex, Option<Key>), Time>,
     /// Rows that were corrupted and have not been seen repaired since.
     corrupt: BTreeSet<(HostIndex, Key)>,
 }
@@ -87,7 +88,7 @@ impl Losses {
             promises: BTreeMap::new(),
             open: SortedMap::new(),
             pulling: SortedSet::new(),
-            ever_lost: SortedSet::new(),
+            lost_at: BTreeMap::new(),
             corrupt: BTreeSet::new(),
         }
     }
@@ -115,9 +116,13 @@ impl Losses {
         }
     }
 
-    /// Records that a client has sent a write.
-    pub(crate) fn begin(&mut self, token: Token, key: Key) {
-        self.open.insert(token, Open { key, lost: SortedSet::new(), tolerated: self.each_write });
+    /// Records that a client has sent a write. With a `w` below the cluster's W, it tolerates fewer losses.
+    pub(crate) fn begin(&mut self, token: Token, key: Key, w: Option<u8>) {
+        let tolerated = match w {
+            Some(w) => self.each_write.min(usize::from(w.saturating_sub(1))),
+            None => self.each_write,
+        };
+        self.open.insert(token, Open { key, lost: SortedSet::new(), tolerated });
     }
 
     /// Records that a write got no response, or one that guarantees nothing.
@@ -184,8 +189,23 @@ impl Losses {
         self.promises.iter().flat_map(|(key, promises)| promises.iter().map(move |promise| (key, promise.dot)))
     }
 
-    pub(super) fn has_ever_lost(&self, store: HostIndex) -> bool {
-        self.ever_lost.contains(&store)
+    /// Records the time of a loss that [`Self::lose`] has allowed.
+    pub(crate) fn note_loss(&mut self, store: HostIndex, scope: &Scope, now: Time) {
+        let key = match scope {
+            Scope::Key(key) => Some(key.clone()),
+            Scope::Some | Scope::Store => None,
+        };
+        self.lost_at.insert((store, key), now);
+    }
+
+    /// Returns true if a store may have lost its replica of a key at or after a time.
+    pub(super) fn has_lost_since(&self, store: HostIndex, key: &Key, since: Time) -> bool {
+        [None, Some(key.clone())].into_iter().any(|key| self.lost_at.get(&(store, key)) >= Some(&since))
+    }
+
+    /// Returns true if no store has lost anything during the run.
+    pub(super) fn is_nothing_lost(&self) -> bool {
+        self.lost_at.is_empty()
     }
 
     /// Returns true if a write is in flight.
@@ -256,7 +276,6 @@ impl Losses {
             broken.for_each(|promise| _ = promise.lost.insert(store));
         }
         self.change = self.change.map(|_| false);
-        self.ever_lost.insert(store);
         match scope {
             Scope::Key(key) => _ = self.corrupt.insert((store, key.clone())),
             Scope::Some => {}
@@ -278,7 +297,7 @@ mod tests {
     /// Returns the budget after these stores have acknowledged one write, with the given N, R and W.
     fn promised(n: u8, r: u8, w: u8, stores: &[HostIndex]) -> Losses {
         let mut losses = Losses::new(Replication::new(n, r, w).expect("valid quorums"));
-        losses.begin(Token(1), cart());
+        losses.begin(Token(1), cart(), None);
         losses.promise(Token(1), (dot(1), true), stores.iter().copied().collect(), |_| false);
         losses
     }
@@ -318,7 +337,7 @@ mod tests {
     fn a_store_does_not_hand_over_a_sloppy_write_that_it_has_lost() {
         for (is_strict, was_lost, may_lose) in [(true, true, true), (false, false, true), (false, true, false)] {
             let mut losses = Losses::new(Replication::default());
-            losses.begin(Token(1), cart());
+            losses.begin(Token(1), cart(), None);
             losses.promise(Token(1), (dot(1), is_strict), [A, B].into(), |_| false);
             assert!(!was_lost || losses.lose(A, &Scope::Some, NOT_EVERYWHERE));
             losses.hand_over(A, Some(&cart()), |_| [B, C].into());
@@ -329,7 +348,7 @@ mod tests {
     #[test]
     fn losses_during_an_in_flight_write_count() {
         let mut losses = Losses::new(Replication::default());
-        losses.begin(Token(1), cart());
+        losses.begin(Token(1), cart(), None);
         assert!(losses.lose(A, &Scope::Some, NOT_EVERYWHERE));
         assert!(!losses.lose(B, &Scope::Some, NOT_EVERYWHERE), "both may have acknowledged it already");
         losses.promise(Token(1), (dot(1), true), [A, B].into(), |_| false);
@@ -337,10 +356,38 @@ mod tests {
     }
 
     #[test]
+    fn a_write_with_one_vote_tolerates_no_loss() {
+        let mut losses = Losses::new(Replication::default());
+        losses.begin(Token(1), cart(), Some(1));
+        assert!(!losses.lose(A, &Scope::Some, NOT_EVERYWHERE));
+    }
+
+    #[test]
+    fn a_loss_affects_only_earlier_writes_of_its_keys_on_its_store() {
+        let mut losses = Losses::new(Replication::default());
+        let other = Key::new("other").expect("a valid key");
+        losses.note_loss(A, &Scope::Key(cart()), Time(5));
+        losses.note_loss(B, &Scope::Store, Time(5));
+        for (store, key, written_at, is_affected) in [
+            (A, &cart(), 4, true),
+            (A, &cart(), 6, false),
+            (A, &other, 4, false),
+            (B, &other, 4, true),
+            (C, &other, 4, false),
+        ] {
+            assert_eq!(
+                losses.has_lost_since(store, key, Time(written_at)),
+                is_affected,
+                "{store}, {key}, {written_at}"
+            );
+        }
+    }
+
+    #[test]
     fn a_superseded_write_is_protected_through_its_successor() {
         let mut losses = promised(3, 2, 2, &[A, B]);
         assert!(losses.lose(A, &Scope::Some, NOT_EVERYWHERE));
-        losses.begin(Token(2), cart());
+        losses.begin(Token(2), cart(), None);
         losses.promise(Token(2), (dot(2), true), [B, C].into(), |replaced| replaced == dot(1));
         assert!(losses.lose(B, &Scope::Some, NOT_EVERYWHERE));
         assert!(!losses.lose(C, &Scope::Some, NOT_EVERYWHERE));

@@ -2,9 +2,9 @@
 //! advances time or influences a node. Checks that must send requests or wait are driven by `engine`.
 //!
 //! A new invariant gets a variant in `invariant`, and a check next to those of its kind: `cluster` for events and
-//! periodic inspection, `responses`, `listing` and `expiry` for eventual keys, `crdt` for those with changes, `strong`
-//! for strong keys, and `convergence` for the state after all faults are healed. A check that tolerates a violation
-//! needs an entry in `exemption`.
+//! periodic inspection, `responses`, `replacements`, `listing` and `expiry` for eventual keys, `crdt` for those with
+//! changes, `strong` for strong keys, and `convergence` for the state after all faults are healed. A check that
+//! tolerates a violation needs an entry in `exemption`.
 
 mod checker;
 mod clocks;
@@ -20,6 +20,7 @@ mod feed;
 mod fixtures;
 mod growth;
 pub(super) mod guarantee;
+mod handoff;
 pub(super) mod history;
 pub(super) mod invariant;
 mod listing;
@@ -30,6 +31,7 @@ mod outages;
 mod preference_lists;
 mod regions;
 mod rejections;
+mod replacements;
 mod replication;
 mod replications;
 mod responses;
@@ -45,7 +47,9 @@ pub(super) use self::convergence::{
 };
 pub(super) use self::crdt::CRDT_PREFIX;
 pub(super) use self::durability::{are_writes_kept, has_converged};
-pub(super) use self::liveness::{HealedCore, can_pull_among, can_settle_among, healed_core, unsettled_among};
+pub(super) use self::liveness::{
+    HealedCore, can_pull_among, can_settle_among, has_only_grown, healed_core, unsettled_among, unsynced_among,
+};
 pub(super) use self::loss_budget::Scope;
 pub(super) use self::rejections::Outcome;
 pub(super) use self::strong::StrongChecker;

@@ -3,6 +3,7 @@
 
 use alloc::format;
 use alloc::string::String;
+use alloc::vec::Vec;
 
 use quorate_core::causality::Dot;
 use quorate_core::hash::Position;
@@ -12,18 +13,18 @@ use quorate_core::shard;
 
 use super::checker::Checker;
 use super::exemption::Exemption;
-use crate::world::{Cluster, Host};
-use crate::{Fault, Invariant};
+use crate::Invariant;
+use crate::world::{Cluster, Host, HostIndex};
 
 impl Checker {
     pub(crate) fn check_outboxes(&mut self, cluster: &Cluster) {
         let Some(rings) = cluster.rings() else { return };
         self.region_added.retain(|region, _| rings.layout().region_name(*region).is_some());
-        // Without a budget, losses are not recorded. A force gives up the replicas and outboxes of any number of nodes.
-        let is_forced = self.tally.faults.contains_key(&Fault::Force);
-        if !rings.layout().has_several_regions() || cluster.setting.unsparing || is_forced {
+        // An experiment may lose any data, and keeps no record of that.
+        if !rings.layout().has_several_regions() || cluster.setting.unsparing {
             return;
         }
+        // Writes are between owners during a rebalancing. They are checked once it has ended.
         if !cluster
             .hosts()
             .filter_map(Host::control)
@@ -42,29 +43,39 @@ impl Checker {
         let Some(layout) = host.control().map(|node| node.rings().layout()) else { return };
         for region in self.region_added.keys().filter(|region| layout.region_name(**region).is_none()) {
             self.minted_without_region.insert((*region, key.clone(), dot));
-            self.excuses.note(Exemption::UnknownRegion, key);
         }
     }
 
-    fn undelivered_write(&self, cluster: &Cluster, layout: &Layout) -> Option<String> {
-        layout.region_ids().find_map(|region| {
-            let hosts = || layout.roles_in(region).filter_map(|(node, _)| cluster.index(node));
-            // It may have lost the write after its delivery.
-            if hosts().any(|host| self.losses.has_ever_lost(host)) {
-                return None;
+    fn undelivered_write(&mut self, cluster: &Cluster, layout: &Layout) -> Option<String> {
+        for region in layout.region_ids() {
+            let hosts: Vec<HostIndex> = layout.roles_in(region).filter_map(|(node, _)| cluster.index(node)).collect();
+            for (key, dot) in self.losses.promised() {
+                let has_arrived = |dot| hosts.iter().any(|host| cluster.hosts[*host].knows(key, dot));
+                if self.oracle.is_known(key, dot, has_arrived)
+                    || cluster.hosts().any(|host| host.will_send(key, dot, region))
+                {
+                    continue;
+                }
+                let written_at = self.oracle.minted_at(key, dot).unwrap_or_default();
+                let was_unknown = self.minted_without_region.contains(&(region, key.clone(), dot));
+                // A forced node may keep running, and acknowledge writes on its side.
+                let is_writer_out =
+                    self.writers.get(&dot.actor).is_some_and(|host| !layout.is_owner(cluster.host_name(*host)));
+                let exemptions = [
+                    (Exemption::OlderThanRegion, self.region_added.get(&region) >= Some(&written_at)),
+                    (Exemption::UnknownRegion, was_unknown && !self.oracle.is_strict(key, dot)),
+                    (Exemption::LostStore, hosts.iter().any(|host| self.losses.has_lost_since(*host, key, written_at))),
+                    (Exemption::ForcedLayout, self.forced_at.is_some_and(|at| written_at <= at || is_writer_out)),
+                ];
+                if !self.excuses.excuse(key, &exemptions) {
+                    let name = layout.region_name(region)?;
+                    return Some(format!(
+                        "the acknowledged write {dot:?} of {key:?} is neither in {name} nor in an outbox for it"
+                    ));
+                }
             }
-            let is_missing = |(key, dot): &(&Key, Dot)| {
-                // A region pulls earlier writes from a quorum, and anti-entropy brings those that fewer owners had.
-                self.oracle.minted_at(key, *dot) > self.region_added.get(&region).copied()
-                    && !self.oracle.is_known(key, *dot, |dot| hosts().any(|host| cluster.hosts[host].knows(key, dot)))
-                    && !cluster.hosts().any(|host| host.will_send(key, *dot, region))
-                    && (self.oracle.is_strict(key, *dot)
-                        || !self.minted_without_region.contains(&(region, (*key).clone(), *dot)))
-            };
-            let (key, dot) = self.losses.promised().find(is_missing)?;
-            let name = layout.region_name(region)?;
-            Some(format!("the acknowledged write {dot:?} of {key:?} is neither in {name} nor in an outbox for it"))
-        })
+        }
+        None
     }
 }
 

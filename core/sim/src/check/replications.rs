@@ -28,15 +28,36 @@ impl Replications {
         self.0.values().copied()
     }
 
+    /// Yields the replication of each layout that may have been active for a response, which does not say which were.
+    fn active(&self, success: &Success) -> impl Iterator<Item = Replication> {
+        let oldest = success.layout_version.saturating_sub(limits::LAYOUTS_MAX as u64);
+        let first = self.0.range(..=oldest).next_back().map_or(0, |(version, _)| *version);
+        self.0.range(first..=success.layout_version).map(|(_, replication)| *replication)
+    }
+
+    /// Returns the quorum of a write that asked for `w`, unless that is below the cluster's W.
+    pub(super) fn full_write_quorum(&self, w: Option<u8>, success: &Success) -> Option<u8> {
+        let mut defaults = self.active(success).map(|replication| replication.w.get());
+        match w {
+            Some(w) => defaults.all(|default| w >= default).then_some(w),
+            None => defaults.min(),
+        }
+    }
+
+    /// Returns the smallest write quorum that gives R + W > N with a read that asked for `r`. The write may be from any
+    /// earlier layout, so N is the largest so far.
+    pub(super) fn overlapping_write_quorum(&self, r: Option<u8>, success: &Success) -> u8 {
+        let default = self.active(success).map(|replication| replication.r.get()).min();
+        let n = self.all().map(|replication| replication.n.get()).max().unwrap_or_default();
+        (n + 1).saturating_sub(r.or(default).unwrap_or_default())
+    }
+
     /// Returns true if a response rests on a strict quorum. `quorum` selects R or W.
     pub(super) fn is_strict(&self, open: &Attempt, success: &Success, quorum: fn(Replication) -> u8) -> bool {
         let owners = &success.replicas;
         let responded = success.answers.successful.iter().filter(|node| owners.contains(node)).count();
         let has_owners = |replication| responded >= usize::from(quorum(replication)).min(owners.len());
-        // A response does not say which layouts were active, so consider all that may have been.
-        let oldest = success.layout_version.saturating_sub(limits::LAYOUTS_MAX as u64);
-        let first = self.0.range(..=oldest).next_back().map_or(0, |(version, _)| *version);
-        let active = || self.0.range(first..=success.layout_version).map(|(_, replication)| *replication);
+        let active = || self.active(success);
         if active().count() == 1 {
             return active().all(has_owners);
         }

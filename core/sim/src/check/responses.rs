@@ -34,6 +34,7 @@ impl Checker {
         }
         if call.kind() != OperationKind::Get {
             self.rejections.end(call, outcome, now);
+            self.replacements.end(call.key(), token, outcome, now);
             self.check_rejections(now, call.key(), &SiblingSet::new());
         }
     }
@@ -69,10 +70,12 @@ impl Checker {
             open.call.operation,
             ClientOperation::Delete { informed: false, .. } | ClientOperation::Put { informed: false, .. }
         );
+        let is_put = open.call.kind() == OperationKind::Put;
+        let is_below_r = |w| self.replications.all().any(|quorums| w < quorums.r.get());
+        let has_small_quorum = is_put && open.call.options.quorum.is_some_and(is_below_r);
         let exemptions = [
-            (Exemption::SloppyQuorum, !success.answers.stand_ins.is_empty()),
-            // The response may be that of an earlier attempt.
-            (Exemption::Retry, open.call.options.request_key.is_some()),
+            (Exemption::SloppyQuorum, !success.answers.stand_ins.is_empty() || has_small_quorum),
+            (Exemption::Retry, self.is_earlier_attempt(cluster, open, success)),
         ];
         let (key, strict) = (open.call.key(), is_blind && self.overlapping());
         let shown =
@@ -85,6 +88,15 @@ impl Checker {
             let detail = format!("a write without a context left an earlier write as a sibling: {}", found.detail);
             self.report([Violation { invariant: Invariant::SiblingsFollowHistory, detail, ..found }]);
         }
+    }
+
+    /// Returns true if a write was recognised by its idempotency key, so that another attempt decided what it replaces.
+    fn is_earlier_attempt(&self, cluster: &Cluster, open: &Attempt, success: &Success) -> bool {
+        let Some(dot) = open.call.options.request_key.and_then(|request| success.set.find_request(request)) else {
+            return false;
+        };
+        let is_from_elsewhere = self.writers.get(&dot.actor).copied() != cluster.index(&success.coordinator);
+        is_from_elsewhere || open.tries > 0 || self.oracle.minted_at(open.call.key(), dot) < Some(open.began)
     }
 
     /// Checks a response to a client.
@@ -135,13 +147,24 @@ impl Checker {
         let forgotten = |dot| cluster.has_forgotten(slice, dot);
         let is_sloppy = !self.replications.is_strict(open, success, |quorums| quorums.r.get());
         let is_abandoned = success.answers.successful.iter().any(|node| self.outages.is_abandoned(cluster, node));
-        let is_excused = self.excuses.excuse(key, &[(Exemption::RemovedNode, is_abandoned && !is_sloppy)]);
-        let strict = self.overlapping() && !is_sloppy && !is_excused;
+        let strict = self.overlapping() && !is_sloppy && !is_abandoned;
         let read =
             ReadResult { key, set: &success.set, strict, region: quorum_region(cluster, open), before: open.before };
+        // If a write and a later read are both strict, R + W > N, and the write's `w` is at least the cluster's W, the
+        // read sees that write or a later one.
+        let least_w = self.replications.overlapping_write_quorum(open.call.options.quorum, success);
+        let requested = ReadResult { strict: open.call.options.strict, ..read };
+        let broken = self.oracle.check_requested_quorums(now, requested, least_w, forgotten);
+        let broken = broken.filter(|_| !self.excuses.excuse(key, &[(Exemption::RemovedNode, is_abandoned)]));
+        // Other requests are held to the same whenever the cluster's quorums of owners have in fact responded.
         let stale = self.oracle.check_read(now, ReadResult { strict: self.overlapping(), ..read }, forgotten);
-        let stale = stale.filter(|_| !is_excused && !self.excuses.excuse(key, &[(Exemption::SloppyQuorum, is_sloppy)]));
-        self.report(stale);
+        let exemptions = [(Exemption::SloppyQuorum, is_sloppy), (Exemption::RemovedNode, is_abandoned)];
+        let stale = stale.filter(|_| !self.excuses.excuse(key, &exemptions));
+        self.report(broken.or(stale));
+        if self.crdts.has(key) && is_abandoned && !is_sloppy {
+            self.excuses.note(Exemption::RemovedNode, key);
+        }
+        self.check_context(cluster, key, success, |dot| success.set.contains(dot));
         self.check_crdt(
             cluster,
             key,
@@ -206,7 +229,11 @@ impl Checker {
         written.into_iter().for_each(|(_, version)| self.oracle.know_version(key, dot, version));
         // Use the value that the client sent, not the one in the response: a retry may find the write superseded.
         self.oracle.acknowledge(now, key, dot, open.call.value().as_ref(), strict);
-        self.oracle.confine(key, quorum_region(cluster, open));
+        let full_w = self.replications.full_write_quorum(open.call.options.quorum, success);
+        let strict_w = if open.call.options.strict { full_w } else { None };
+        self.oracle.note_quorum(key, quorum_region(cluster, open), strict_w);
+        self.replacements.acknowledge(key, token, dot);
+        self.check_context(cluster, key, success, |other| other == dot);
         if self.crdts.has(key) {
             self.note_crdt_write(cluster, (token, open), success, (dot, strict));
         }

@@ -152,6 +152,8 @@ impl Clients {
         request.ttl_s = call.options.ttl_s.filter(|_| call.kind() == OperationKind::Put);
         request.sloppy = !(call.options.strict || self.strict);
         request.quorum = call.options.quorum.map(Quorum::Count);
+        request.primaries = call.options.primaries;
+        request.timeout = call.options.timeout;
         if let Operation::Write { request_key, .. } | Operation::Change { request_key, .. } = &mut request.operation {
             *request_key = call.options.request_key;
         }

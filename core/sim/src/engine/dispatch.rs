@@ -178,6 +178,7 @@ impl World {
         self.checker.note_clocks(&self.cluster);
         if self.checker.settles {
             self.checker.oracle.settle(self.cluster.now);
+            self.checker.replacements.settle(self.cluster.now);
         }
     }
 }

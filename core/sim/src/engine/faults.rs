@@ -251,6 +251,9 @@ impl World {
             shard::load(store.memory(), key).is_err()
         });
         let may = losses.lose(host, scope, |key, dot| self.owners_that_have(key, dot));
+        if may {
+            losses.note_loss(host, scope, self.cluster.now);
+        }
         self.checker.losses = losses;
         may
     }

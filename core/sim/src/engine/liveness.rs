@@ -11,7 +11,9 @@ use quorate_core::id::{Key, NodeId};
 
 use super::World;
 use super::final_checks::STABLE_WITHIN;
-use crate::check::{HealedCore, can_pull_among, can_settle_among, healed_core, unsettled_among};
+use crate::check::{
+    HealedCore, can_pull_among, can_settle_among, has_only_grown, healed_core, unsettled_among, unsynced_among,
+};
 use crate::world::{HostIndex, Link};
 use crate::{ClientOperation, Fault, Invariant, RequestOptions};
 
@@ -73,7 +75,7 @@ impl World {
         };
         self.run_until(self.cluster.now.max(since + SETTLES_WITHIN));
         // Some nodes may have pulled their missing data since.
-        let can_settle = (can_pull || can_pull_among(&self.cluster, &nodes))
+        let can_settle = (can_pull || can_pull_among(&self.cluster, &nodes) || has_only_grown(&self.checker))
             && can_settle_among(&self.cluster, &self.checker, &nodes);
         // A removal that was accepted while the others were down completes, and so does forcing them out.
         let has_removed = self.cluster.rings().is_some_and(|rings| rings.layout().len() < self.cluster.hosts.len());
@@ -81,6 +83,9 @@ impl World {
             was_idle && (were_others_down && has_removed || self.tally().faults.contains_key(&Fault::Force));
         if can_settle || is_promised {
             self.wait_for(Invariant::ChangesEnd, STABLE_WITHIN, |world| unsettled_among(&world.cluster, &nodes));
+        }
+        if can_settle && has_only_grown(&self.checker) {
+            self.wait_for(Invariant::ChangesEnd, STABLE_WITHIN, |world| unsynced_among(&world.cluster, &nodes));
         }
         if was_idle && were_others_down && !has_removed {
             self.require_sloppy_writes(&nodes);

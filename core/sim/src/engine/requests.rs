@@ -50,7 +50,7 @@ impl World {
         let open = Attempt { call: call.clone(), host, tries, began: self.cluster.now, before, replied: false };
         let (token, request) = self.clients.begin(self.cluster.now, &self.cluster.hosts[host].node, open);
         if !matches!(call.operation, ClientOperation::Get { .. }) {
-            self.checker.begin_write(token, &call, &request, self.cluster.now);
+            self.checker.begin_write(&self.cluster, token, &call, &request);
             if call.options.request_key.is_none() {
                 // A client with retries may send the write once per attempt.
                 let sent = 1 + call.options.retry.len();
@@ -158,7 +158,7 @@ impl World {
         let open = Attempt { call: call.clone(), host, tries: 0, began: self.cluster.now, before, replied: false };
         let (token, _) = self.clients.begin(self.cluster.now, node, open);
         if request.operation != Operation::Get {
-            self.checker.begin_write(token, &call, &request, self.cluster.now);
+            self.checker.begin_write(&self.cluster, token, &call, &request);
         }
         let sent_at = self.cluster.now;
         self.put(sent_at, Item::Request(Arc::new(ClientRequest { call, host, token, request, sent_at })));

@@ -10,12 +10,13 @@ use quorate_core::change::Change;
 use quorate_core::config::{BUSY_FROM, Placement, Repair, Replication, Strategies, Timing};
 use quorate_core::event::EventId;
 use quorate_core::hash::Slice;
-use quorate_core::id::{Key, NodeId, RequestKey};
+use quorate_core::id::{Key, NodeId};
 use quorate_core::planted::PlantedBug;
 use serde::{Deserialize, Serialize};
 
 use super::consistency::ConsistencyOptions;
 use super::layout_change::LayoutChange;
+use super::request_options::RequestOptions;
 use super::strong_operation::StrongOperation;
 use super::workload::Workload;
 use crate::RegionAction;
@@ -242,22 +243,6 @@ impl ClientOperation {
         let (Self::Get { key } | Self::Put { key, .. } | Self::Delete { key, .. } | Self::Change { key, .. }) = self;
         key
     }
-}
-
-/// The options of a client request.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(default)]
-pub struct RequestOptions {
-    /// True for a strict quorum: only owners count, not fallback nodes.
-    pub strict: bool,
-    /// The number of responses to wait for; defaults to the cluster's quorum.
-    pub quorum: Option<u8>,
-    /// The idempotency key, which makes retries of the write safe.
-    pub request_key: Option<RequestKey>,
-    /// The TTL of the written value, in seconds; `None` never expires.
-    pub ttl_s: Option<u64>,
-    /// The nodes on which to retry after a failed attempt, in order.
-    pub retry: Vec<NodeId>,
 }
 
 /// A manipulation of a single in-flight message.

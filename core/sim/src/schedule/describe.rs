@@ -14,6 +14,7 @@ use quorate_core::time::Time;
 
 use super::action::{Action, ClientOperation, LeaderFault, MessageFault};
 use super::layout_change::LayoutChange;
+use super::request_options::RequestOptions;
 use super::strong_operation::StrongOperation;
 
 /// The relevance of a sentence. The least relevant are dropped first when there are too many.
@@ -189,6 +190,19 @@ fn lost(to: &NodeId, message: MessageKind, reason: LossReason) -> Option<String>
     Some(format!("failed to deliver {what} to {to}: {why}"))
 }
 
+/// Describes the options of a request, as the end of a sentence.
+fn of_options(options: &RequestOptions) -> String {
+    let parts = [
+        options.ttl_s.map(|ttl_s| format!(" with a TTL of {ttl_s} s")),
+        options.strict.then(|| String::from(", with a strict quorum")),
+        options.primaries.map(|count| format!(", on {count} of its owners")),
+        options.timeout.map(|timeout| format!(", within {timeout:?}")),
+        options.gives_up_after.map(|wait| format!(", giving up after {wait:?}")),
+        (!options.retry.is_empty()).then(|| format!(", then {} if that fails", names(&options.retry))),
+    ];
+    parts.into_iter().flatten().collect()
+}
+
 /// Describes an action as a full sentence; `None` if the nodes' own events describe it.
 pub(crate) fn of_action(action: &Action) -> Option<String> {
     Some(match action {
@@ -199,13 +213,7 @@ pub(crate) fn of_action(action: &Action) -> Option<String> {
                 ClientOperation::Delete { key, informed } => format!("to delete {key}{}", seen(*informed)),
                 ClientOperation::Change { key, change } => format!("to change {key}: {change}"),
             };
-            let strictly = if options.strict { ", with a strict quorum" } else { "" };
-            let retry = match &options.retry[..] {
-                [] => String::new(),
-                others => format!(", then {} if that fails", names(others)),
-            };
-            let ttl = options.ttl_s.map_or_else(String::new, |ttl_s| format!(" with a TTL of {ttl_s} s"));
-            format!("{client} asked {node} {what}{ttl}{strictly}{retry}")
+            format!("{client} asked {node} {what}{}", of_options(options))
         }
         Action::Slow { node, by } if by.is_zero() => format!("{node} returned to normal speed"),
         Action::Slow { node, by } => format!("{node} became slow: every input delayed by {by:?}"),

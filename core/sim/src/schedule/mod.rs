@@ -9,6 +9,7 @@ pub(super) mod file;
 pub(super) mod layout_change;
 pub(super) mod program;
 pub(super) mod regions;
+pub(super) mod request_options;
 pub(super) mod strong_operation;
 pub(super) mod workload;
 

@@ -13,8 +13,9 @@ use quorate_core::limits;
 use quorate_core::rng::Rng;
 
 use crate::engine::World;
-use crate::schedule::action::{Action, ClientOperation, CrashEffect, RequestOptions, Setting};
+use crate::schedule::action::{Action, ClientOperation, CrashEffect, Setting};
 use crate::schedule::layout_change::LayoutChange;
+use crate::schedule::request_options::RequestOptions;
 use crate::schedule::strong_operation::StrongOperation;
 use crate::world::bandwidth::Bandwidth;
 use crate::world::host::node_name;

@@ -268,6 +268,7 @@ impl<S: Storage> Coordinator<'_, S> {
             (None, None, Some(seen)) => seen.context().clone(),
             (None, None, None) => VersionVector::default(),
         };
+        planted!(self.context.bugs(), ReplaceUnseen, replaces.merge(set.context()));
         if let Some(proposal) = &self.operation.proposal {
             replaces.merge(&proposal.replaces);
         }

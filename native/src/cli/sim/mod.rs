@@ -51,6 +51,9 @@ pub(crate) struct SimArguments {
     /// at least 100 times
     #[arg(long, value_name = "N", default_value_t = 100, value_parser = clap::value_parser!(u64).range(1..))]
     seeds: u64,
+    /// Fail if an exemption excuses more than this share of the histories [default: 10, plus the sampling error]
+    #[arg(long, value_name = "PERCENT", value_parser = clap::value_parser!(u8).range(..=100))]
+    excused_max: Option<u8>,
     /// Number of threads [default: number of CPU cores]
     #[arg(long, value_name = "N")]
     threads: Option<NonZeroUsize>,
@@ -273,7 +276,7 @@ fn seeds(arguments: &SimArguments, out: &mut impl Write) -> Result<ExitCode, Sim
     let on_progress = |outcome: &Outcome| {
         progress.set(outcome.seeds, &format!("{} faults", summary::number(summary::faults(&outcome.tally))));
     };
-    let outcome = match &arguments.trace {
+    let mut outcome = match &arguments.trace {
         Some(path) => {
             let mut outcome = Outcome::new();
             outcome.add(first, trace(&arguments.schedule(first), path)?);
@@ -288,6 +291,7 @@ fn seeds(arguments: &SimArguments, out: &mut impl Write) -> Result<ExitCode, Sim
         ),
     };
     progress.end();
+    outcome.exemptions.exact_percent = arguments.excused_max;
     if arguments.crdt && outcome.broken.is_none() {
         for seed in (first..first + outcome.seeds).take_while(|_| !stop.load(Ordering::Relaxed)) {
             if let Err(difference) = model::check_random(seed, Config::default()) {

@@ -47,7 +47,9 @@ pub(crate) struct Acknowledged {
     pub(crate) value: Option<u64>,
     /// True if a write quorum of owners had it when it was acknowledged.
     pub(crate) strict: bool,
-    /// The region of that quorum; `None` for all.
+    /// Its `w`, if its client asked for a strict quorum of at least the cluster's W.
+    pub(super) strict_w: Option<u8>,
+    /// The region of its quorum; `None` for all.
     pub(super) region: Option<RegionId>,
     /// The sequence number of the acknowledgement. A read must see the writes acknowledged before it began.
     pub(super) order: u64,

@@ -139,6 +139,12 @@ impl Oracle {
         self.keys.get(key).is_some_and(|history| history.is_past(dot, of))
     }
 
+    /// Returns true if a write other than `except` has superseded `dot`.
+    pub(super) fn is_replaced(&self, key: &Key, dot: Dot, except: Option<Dot>) -> bool {
+        let Some(history) = self.keys.get(key) else { return false };
+        history.minted.keys().any(|newer| Some(*newer) != except && history.is_past(dot, *newer))
+    }
+
     /// Returns true if a write may be garbage-collected once every owner has seen it.
     pub(super) fn may_be_forgotten(&self, key: &Key, dot: Dot) -> bool {
         self.keys.get(key).is_some_and(|history| history.may_be_forgotten(dot))
@@ -425,13 +431,15 @@ impl Oracle {
         let order = self.acknowledgements;
         let value = value.map(hash_of);
         let history = self.keys.entry(key.clone()).or_default();
-        history.acknowledged.push(Acknowledged { dot, value, strict, region: None, order, at: now });
+        history.acknowledged.push(Acknowledged { dot, value, strict, strict_w: None, region: None, order, at: now });
     }
 
-    /// Records that the last acknowledged write of a key has its quorum in one region only.
-    pub(super) fn confine(&mut self, key: &Key, region: Option<RegionId>) {
-        let last = self.keys.get_mut(key).and_then(|history| history.acknowledged.last_mut());
-        last.into_iter().for_each(|write| write.region = region);
+    /// Records the quorum of the last acknowledged write of a key: its region, and [`Acknowledged::strict_w`].
+    pub(super) fn note_quorum(&mut self, key: &Key, region: Option<RegionId>, strict_w: Option<u8>) {
+        if let Some(write) = self.keys.get_mut(key).and_then(|history| history.acknowledged.last_mut()) {
+            write.region = region;
+            write.strict_w = strict_w;
+        }
     }
 
     /// Checks that the versions in one response, or one replica, are consistent with the history.
@@ -467,10 +475,34 @@ impl Oracle {
         read: ReadResult<'_>,
         forgotten: impl Fn(Dot) -> bool,
     ) -> Option<Violation> {
+        self.check_seen(now, read, |write| write.binds(read.region), forgotten)
+    }
+
+    /// Like [`Self::check_read`], by the quorums that the clients asked for instead of those that the nodes reported:
+    /// the read must see the strict writes with a `w` of at least `least_w`.
+    pub(super) fn check_requested_quorums(
+        &self,
+        now: Time,
+        read: ReadResult<'_>,
+        least_w: u8,
+        forgotten: impl Fn(Dot) -> bool,
+    ) -> Option<Violation> {
+        let binds =
+            |write: &Acknowledged| write.strict_w >= Some(least_w) && do_quorums_meet(write.region, read.region);
+        self.check_seen(now, read, binds, forgotten)
+    }
+
+    fn check_seen(
+        &self,
+        now: Time,
+        read: ReadResult<'_>,
+        binds: impl Fn(&Acknowledged) -> bool,
+        forgotten: impl Fn(Dot) -> bool,
+    ) -> Option<Violation> {
         let history = self.history(read.key).filter(|_| read.strict)?;
         let mut before = history.acknowledged.iter().take_while(|write| write.order <= read.before);
         let missed = before.find(|write| {
-            let missed = write.binds(read.region) && !read.set.context().covers(write.dot);
+            let missed = binds(write) && !read.set.context().covers(write.dot);
             let stands = |name: Dot| read.set.live().any(|(live, _)| live == name);
             let is_past = || history.may_be_forgotten(write.dot) || history.dots_of(write.dot).any(stands);
             missed && !(is_past() && forgotten(write.dot))

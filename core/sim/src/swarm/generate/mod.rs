@@ -2,6 +2,7 @@
 //! no two test the same thing (Groce, Zhang, Eide, Chen and Regehr, "Swarm testing", 2012). A generated schedule is
 //! explicit, and runs without its seed. Generation never inspects a simulation.
 
+mod clients;
 mod crdts;
 mod faults;
 mod feed;
@@ -188,6 +189,7 @@ impl Draw {
         }
         self.upgrade();
         self.operate();
+        self.choose_options();
         if self.mode == Mode::Crdt {
             self.use_crdts();
         } else {
@@ -198,6 +200,7 @@ impl Draw {
         }
         if self.mode == Mode::Safety && !self.scale.all_kinds {
             self.meet();
+            self.rewrite_one_key();
         }
         if self.mode == Mode::Strong {
             self.use_strong_keys();
@@ -323,10 +326,9 @@ impl Draw {
         let named = write && rng.chance(250_000);
         let options = RequestOptions {
             strict: rng.chance(300_000),
-            quorum: None,
             request_key: named.then(|| RequestKey(rng.u128())),
-            ttl_s: None,
             retry: (0..tries).map(|_| node(rng)).collect(),
+            ..RequestOptions::default()
         };
         let client = String::from(*rng.pick(&CLIENTS).expect("the list is not empty"));
         Action::Client { client, node: node(rng), operation, options }

@@ -19,7 +19,9 @@ use crate::{
 const ADDITIONS: u32 = 8;
 /// The number of keys in a race between the regions.
 const RACING_KEYS: u32 = 4;
-/// They are also written this much earlier, because a node never proposes its first write to a slice.
+/// The number of keys that change while another region confirms them.
+const CONFIRMED_KEYS: u32 = 20;
+/// Racing keys are also written this much earlier, because a node never proposes its first write to a slice.
 const WARM_UP: Duration = Duration::from_secs(3);
 
 /// Returns the names and sizes of a run's regions, the home region first. Returns none for an ordinary run.
@@ -80,6 +82,7 @@ impl Draw {
         // Such a run forces out nodes that keep running, or all replicas of a key. It relies on having no eventual keys.
         if self.scale.operations > 0 || !self.forces_layout() {
             (0..rng.below(4)).for_each(|number| self.race_across_regions(&regions, number, &mut rng));
+            self.change_while_confirmed(home, &others[0].1, &mut rng);
         }
     }
 
@@ -107,6 +110,26 @@ impl Draw {
                 let operation = ClientOperation::Put { key, value: format!("from {region} at {at}"), informed: false };
                 let (client, node) = (format!("racer in {region}"), coordinator.clone());
                 self.at(at, Action::Client { client, node, operation, options: RequestOptions::default() });
+            }
+        }
+    }
+
+    /// Keys change just after the links to another region are cut, while its confirmations of their earlier versions
+    /// are still on the way back. The first writes are staggered, so that some outbox round is at that point.
+    fn change_while_confirmed(&mut self, home: &[NodeId], remote: &[NodeId], rng: &mut Rng) {
+        let begin = self.moment(rng);
+        let cut_at = begin + Duration::from_millis(1_600);
+        for index in 0..CONFIRMED_KEYS {
+            let key = Key::new(&format!("confirmed {index}")).expect("a good key");
+            for at in [begin + Duration::from_millis(30) * index, cut_at] {
+                let operation = ClientOperation::Put { key: key.clone(), value: format!("at {at}"), informed: false };
+                let options = RequestOptions::default();
+                self.at(at, Action::Client { client: "editor".into(), node: home[0].clone(), operation, options });
+            }
+        }
+        for (at, cut) in [(cut_at, true), (cut_at + Duration::from_millis(200), false)] {
+            for (from, to) in home.iter().flat_map(|from| remote.iter().map(|to| (from.clone(), to.clone()))) {
+                self.at(at, Action::Link { from, to, cut, loss_per_million: 0, latency: Duration::ZERO });
             }
         }
     }

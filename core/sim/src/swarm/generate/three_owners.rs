@@ -1,4 +1,4 @@
-//! Races that need to know a key's owners, or a stable cluster. They run on three nodes without random faults.
+//! Races that need to know a key's owners, or a stable cluster. They start on three nodes without random faults.
 
 use alloc::format;
 use alloc::vec::Vec;
@@ -18,7 +18,7 @@ const PERIOD: u64 = 25;
 
 /// Returns the schedule of a seed, if it is one of these runs.
 pub(super) fn schedule(seed: u64, mode: Mode) -> Option<Schedule> {
-    if seed % PERIOD != PERIOD / 2 || !matches!(mode, Mode::Safety | Mode::Crdt) {
+    if seed % PERIOD != PERIOD / 2 || !matches!(mode, Mode::Safety | Mode::Crdt | Mode::Liveness) {
         return None;
     }
     let mut rng = Rng::labelled(seed, "three owners");
@@ -37,6 +37,8 @@ pub(super) fn schedule(seed: u64, mode: Mode) -> Option<Schedule> {
         setting.repair.collect_interval = Duration::from_secs(3);
         script.fill_one_disk(&nodes);
         script.restore_after_collection(&nodes);
+    } else if mode == Mode::Liveness {
+        script.lose_an_owner_while_a_joiner_is_down(&nodes);
     } else {
         script.propose_in_a_circle(&nodes);
         script.overwrite_before_widening(&nodes);
@@ -110,6 +112,18 @@ impl Script {
         // old.
         self.wait(25_000).restart(a, CrashEffect::RolledBack);
         keys.iter().for_each(|key| self.wait(3).request(a, add(key, 4), 2));
+    }
+
+    /// A node joins, and crashes before it has pulled its keys. It returns after an owner is permanently lost.
+    fn lose_an_owner_while_a_joiner_is_down(&mut self, nodes @ [a, b, c]: &[NodeId; 3]) {
+        let joiner = node_name(3);
+        for number in 0..8 {
+            self.written_by_all(&format!("before {number}"), nodes);
+        }
+        self.act(Action::Add);
+        self.wait(400).act(Action::Crash { node: joiner.clone(), disk: CrashEffect::Kept });
+        self.wait(60_000).act(Action::Crash { node: b.clone(), disk: CrashEffect::Kept });
+        self.wait(1_000).act(Action::HealCore { core: Vec::from([a.clone(), c.clone(), joiner]) });
     }
 
     /// Returns a key for which each node holds a lease of dots, without which it proposes nothing.
