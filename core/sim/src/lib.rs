@@ -27,7 +27,6 @@ mod world;
 
 pub use check::exemption::Excused;
 pub use check::guarantee::{Finding, Guarantee, GuaranteeStatus};
-pub use check::history::{History, Seen, Write};
 pub use check::invariant::Invariant;
 pub use check::trace::TraceChecker;
 pub use check::verdict::{CoverageMark, Fault, Tally, Verdict, Violation};

@@ -21,7 +21,6 @@ mod fixtures;
 mod growth;
 pub(super) mod guarantee;
 mod handoff;
-pub(super) mod history;
 pub(super) mod invariant;
 mod listing;
 mod liveness;

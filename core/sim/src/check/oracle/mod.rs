@@ -29,7 +29,7 @@ use super::exemption::{Excuses, Exemption};
 use crate::{Invariant, Violation};
 
 /// The maximum number of writes in the history. Beyond it, checks against the history stop.
-pub(crate) const WRITES_MAX: usize = 200_000;
+const WRITES_MAX: usize = 200_000;
 /// The number of writes from which long-superseded ones are pruned, in runs without an end.
 const PRUNED_FROM: usize = 256;
 
@@ -107,14 +107,6 @@ impl Oracle {
         covered
             .max_by_key(|(_, minted)| minted.widened.as_ref().map_or(minted.number, |(number, _)| *number))
             .map(|(dot, _)| *dot)
-    }
-
-    /// Returns true if a write is a delete, or was superseded by one that got its dot by the given time.
-    pub(super) fn is_obsolete_at(&self, key: &Key, dot: Dot, at: Time) -> bool {
-        self.keys.get(key).is_some_and(|history| {
-            history.is_deletion(dot)
-                || history.minted.iter().any(|(newer, minted)| minted.at <= at && history.is_past(dot, *newer))
-        })
     }
 
     /// Returns the keys that were written.
@@ -357,13 +349,6 @@ impl Oracle {
         let ranges = set.context().ranges_of(dot.actor).filter(|range| range.after < dot.counter).count();
         let detail = || format!("its actor has {ranges} dot ranges after {} writes", history.minted.len());
         (ranges > max).then(|| violation(Invariant::OneSpanEach, now, key, dot, &detail()))
-    }
-
-    /// Records whether a write is a delete, even if it is never acknowledged.
-    pub(super) fn know(&mut self, key: &Key, dot: Dot, deletes: bool) {
-        if let Some(minted) = self.keys.get_mut(key).and_then(|history| history.minted.get_mut(&dot)) {
-            Arc::make_mut(minted).deletes = Some(deletes);
-        }
     }
 
     /// Records the version of a write as a node has revealed it.

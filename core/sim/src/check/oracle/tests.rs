@@ -163,7 +163,8 @@ fn a_write_that_a_retry_replaced_is_lost_if_the_retry_is_dropped() {
     // Write 1 is deleted. Its retry, write 4, arrives on a side that has seen only write 3.
     let deleted = Fixture::new().named(1, &[], Some(7)).write(2, &[1]).deleted(2);
     let Fixture { mut oracle, key } = deleted.write(3, &[]).acknowledged(3).named(4, &[3], Some(7));
-    oracle.know(&key, dot(4), false);
+    let retry = Version { stamp: Timestamp::default(), value: Content::Value(value(4)), request: None };
+    oracle.know_version(&key, dot(4), &retry);
     assert!(oracle.stands(&key, (2, None), false, |_, _| false), "the key must be listed");
     oracle.collect(&key, WallTime::default());
     let fixture = Fixture { oracle, key };
