@@ -46,6 +46,8 @@ pub(crate) const CONFIRMED_KEYS_MAX: usize = 4_096;
 pub const UNSTORED_KEYS_MAX: usize = 1_024;
 /// Most runs of a counter. Each new store can add one; beyond the limit, such a store rejects increments.
 pub const COUNTER_RUNS_MAX: usize = ACTORS_MAX;
+/// Most times at which a run of a counter records its sum, for a TTL that its store has missed.
+pub const COUNTER_STEPS_MAX: usize = 6;
 /// Most runs of a decoded counter. Concurrent increments may exceed [`COUNTER_RUNS_MAX`].
 pub(crate) const COUNTER_RUNS_WIRE_MAX: usize = 10_000;
 /// The number of runs from which a store that has restarted resumes an old run, if it can, instead of adding one.

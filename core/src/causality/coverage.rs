@@ -4,21 +4,21 @@
 use alloc::vec::Vec;
 
 use super::token::RUNS_MAX;
-use super::{Content, Counter, Dot, DotRange, GenerationState, Part, SiblingSet, Timeline, Version, VersionVector};
+use super::{CohortState, Content, Counter, Dot, DotRange, Part, SiblingSet, Timeline, Version, VersionVector};
 use crate::limits;
 
 impl SiblingSet {
-    /// Returns the versions and increments that a response with these generations covers. `may_carry_reset` is false
+    /// Returns the versions and increments that a response with these cohorts covers. `may_carry_reset` is false
     /// while an earlier release may get the context, which would take a counter that is reset to stand for all
     /// increments.
     pub(crate) fn coverage(
         &self,
         timeline: &Timeline,
-        is_shown: impl Fn(&GenerationState) -> bool,
+        is_shown: impl Fn(&CohortState) -> bool,
         may_carry_reset: bool,
     ) -> (VersionVector, Option<Counter>) {
         let if_any = |counter: Counter| Some(counter).filter(|counter| counter.runs() > 0);
-        let (mut hidden, counter) = (timeline.generation_states().filter(|state| !is_shown(state)), &timeline.counter);
+        let (mut hidden, counter) = (timeline.cohorts().filter(|state| !is_shown(state)), &timeline.counter);
         if !self.has_parts() {
             let mut covered = self.known.clone();
             for (dot, version) in hidden.filter_map(|state| Some((state.newest.1, self.live.get(state.newest.1)?))) {
@@ -35,7 +35,7 @@ impl SiblingSet {
         let is_covered = |dot: Dot, version: &Version| match version.value {
             Content::Deleted => true,
             Content::Part(Part::Counter(_)) => runs.runs() > RUNS_MAX,
-            _ => self.generation(dot, version).and_then(|generation| timeline.get(generation)).is_some_and(&is_shown),
+            _ => timeline.cohort_of(self, dot, version).and_then(|cohort| timeline.get(cohort)).is_some_and(&is_shown),
         };
         (self.cover(is_covered), if_any(runs))
     }

@@ -6,23 +6,25 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use super::by_dot::ByDot;
 use super::idempotency_key::{IdempotencyKey, Remembered};
-use super::{Content, Counter, Dot, Latest, Malformed, Part, Scope, SiblingSet, Timestamp, Version, VersionVector};
+use super::{
+    Content, Counter, Dot, Latest, Malformed, Part, Scope, SiblingSet, Step, Timestamp, Version, VersionVector,
+};
 use crate::limits;
 use crate::time::WallTime;
 use crate::value::Value;
 
 /// A [`Version`] with its scope. Without one, the two are encoded alike.
 #[derive(Serialize, Deserialize)]
-pub(super) struct StoredVersion<V = Value, P = Part, S = Scope, C = Counter> {
+pub(super) struct StoredVersion<V = Value, P = Part, S = Scope, C = Counter, D = Vec<Step>> {
     timestamp: Timestamp,
-    value: StoredContent<V, P, S, C>,
+    value: StoredContent<V, P, S, C, D>,
     request: Option<IdempotencyKey>,
 }
 
 /// The variants of [`Content`], followed by those that a released enum cannot gain.
 #[derive(Serialize, Deserialize)]
 #[serde(rename = "Content")]
-enum StoredContent<V, P, S, C> {
+enum StoredContent<V, P, S, C, D> {
     Deleted,
     Value(V),
     Until(V, WallTime),
@@ -31,14 +33,18 @@ enum StoredContent<V, P, S, C> {
     /// A part, or else a tombstone.
     Scoped(S, Option<P>),
     Runs(C, Vec<Option<Latest>>),
+    DatedRuns(C, Vec<Option<Latest>>, Vec<D>),
 }
 
-impl<'a> StoredVersion<&'a Value, &'a Part, &'a Scope, &'a Counter> {
+impl<'a> StoredVersion<&'a Value, &'a Part, &'a Scope, &'a Counter, &'a [Step]> {
     fn of(version: &'a Version, scope: Option<&'a Scope>) -> Self {
         let value = match (&version.value, scope) {
             (Content::Value(value), _) => StoredContent::Value(value),
             (Content::Until(value, at), _) => StoredContent::Until(value, *at),
             (Content::Ended(at), _) => StoredContent::Ended(*at),
+            (Content::Part(Part::Counter(counter)), _) if counter.has_dates() => {
+                StoredContent::DatedRuns(counter, counter.latest().collect(), counter.dates().collect())
+            }
             (Content::Part(Part::Counter(counter)), _) if counter.latest().any(|latest| latest.is_some()) => {
                 StoredContent::Runs(counter, counter.latest().collect())
             }
@@ -60,6 +66,9 @@ impl StoredVersion {
             StoredContent::Part(part) => (Content::Part(part), None),
             StoredContent::Scoped(scope, part) => (part.map_or(Content::Deleted, Content::Part), Some(scope)),
             StoredContent::Runs(counter, latest) => (Content::Part(Part::Counter(counter.with_latest(latest))), None),
+            StoredContent::DatedRuns(counter, latest, dates) => {
+                (Content::Part(Part::Counter(counter.with_latest(latest).with_dates(dates))), None)
+            }
         };
         (Version { stamp: self.timestamp, value, request: self.request }, scope)
     }
@@ -162,18 +171,31 @@ impl SiblingSet {
     /// Returns a set with every kind of content and both states of a superseded version.
     pub(crate) fn example() -> Self {
         use super::idempotency_key::VersionState;
-        use super::{CrdtType, DotRange, Generation, TtlScope};
+        use super::{CrdtType, Dating, DotRange, Generation, TtlDates, TtlScope};
         use crate::id::{ActorId, RequestKey};
 
         let mut known = VersionVector::new();
-        known.cover(DotRange { actor: ActorId(1), after: 0, upto: 10 });
+        known.cover(DotRange { actor: ActorId(1), after: 0, upto: 11 });
         let name = |counter| IdempotencyKey::new(RequestKey(u128::from(counter)), &VersionVector::new());
         let timestamp = Timestamp { wall_ms: 1, logical: 1 };
         let version =
             |counter, value| (0, counter, Version { stamp: timestamp, value, request: Some(name(counter)) }.into());
         let (value, deadline) = (Value::json("1"), WallTime(1));
         let (mut counter, dot) = (Counter::default(), |counter| Dot { actor: ActorId(1), counter });
-        counter.add(dot(1), dot(1), -1, Some(Latest { created: deadline, timestamp }));
+        counter.add(dot(1), dot(1), -1, Some(Latest { created: deadline, timestamp }), None);
+        let mut dated = counter.clone();
+        dated.add(
+            dot(1),
+            dot(2),
+            1,
+            counter.latest().next().flatten(),
+            Some(Dating { written: deadline, cohort_from: deadline }),
+        );
+        let dates = TtlDates {
+            seen: deadline,
+            expired: [(Generation::Value(dot(3)), deadline)].into(),
+            steps: dated.last_steps(),
+        };
         let contents = [
             Content::Value(value.clone()),
             Content::Deleted,
@@ -183,6 +205,7 @@ impl SiblingSet {
             Content::Part(Part::Member("a".into())),
             Content::Part(Part::Field("a".into(), "1".into())),
             Content::Part(Part::Expiry(Some(deadline))),
+            Content::Part(Part::Counter(dated)),
         ];
         let live = (3..).zip(contents).map(|(counter, value)| version(counter, value)).collect();
         let past = [(1, VersionState::Superseded), (2, VersionState::Overwritten)]
@@ -190,9 +213,12 @@ impl SiblingSet {
         let mut set = Self::try_from(Wire { known, live, past: Vec::from(past) }).expect("a valid set");
         let expired = [CrdtType::Counter, CrdtType::Set, CrdtType::Map].map(|kind| Generation::Crdt(kind, deadline));
         let ttl = TtlScope { live: [Generation::Value(dot(3))].into(), expired: expired.into(), since: Some(deadline) };
-        for (counter, scope) in
-            [(4, Scope::Tombstone(timestamp)), (8, Scope::Entry(deadline)), (10, Scope::Ttl(ttl.into()))]
-        {
+        for (counter, scope) in [
+            (4, Scope::Tombstone(timestamp)),
+            (8, Scope::Entry(deadline)),
+            (9, Scope::DatedEntry { created: deadline, written: deadline }),
+            (10, Scope::of_ttl(ttl, Some(dates))),
+        ] {
             set.set_scope(dot(counter), Some(scope));
         }
         set

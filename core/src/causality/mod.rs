@@ -22,6 +22,7 @@
 //! actor still has a single range.
 
 mod by_dot;
+mod cohort;
 mod content;
 mod counter;
 mod coverage;
@@ -43,17 +44,18 @@ mod timestamp;
 mod token;
 mod vector;
 
+pub(crate) use cohort::{Cohort, Cuts};
 pub use content::Content;
 pub use counter::Counter;
-pub(crate) use counter::Latest;
+pub(crate) use counter::{Dating, Latest, Step};
 pub use dot::Dot;
 pub use gc_watermark::GcWatermark;
 pub use idempotency_key::IdempotencyKey;
 pub use issuer::{FreshDot, IssueError, Issuer};
-pub(crate) use lifetime::{GenerationState, Lifetime, Timeline};
+pub(crate) use lifetime::{CohortState, Lifetime, Timeline};
 pub use malformed::Malformed;
 pub use part::{CrdtType, Part};
-pub(crate) use scope::{Generation, Scope, TtlScope};
+pub(crate) use scope::{Generation, Scope, TtlDates, TtlScope};
 pub use siblings::{SetLimit, SiblingSet, UpdateError, Version};
 pub use timestamp::{HybridClock, Timestamp};
 pub(crate) use token::ClientContext;

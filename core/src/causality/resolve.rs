@@ -7,8 +7,8 @@ use alloc::vec::Vec;
 use core::fmt::Write;
 
 use super::by_dot::ByDot;
-use super::lifetime::{GenerationState, Lifetime, Timeline};
-use super::{Content, CrdtType, Dot, Generation, Part, Scope, SiblingSet, Timestamp, Version};
+use super::lifetime::{CohortState, Lifetime, Timeline};
+use super::{Cohort, Content, CrdtType, Dot, Part, Scope, SiblingSet, Timestamp, Version};
 use crate::time::WallTime;
 use crate::value::Value;
 
@@ -50,7 +50,7 @@ impl SiblingSet {
     fn base(&self, timeline: &Timeline, at: WallTime, last_writer_wins: bool) -> Option<(Dot, &Version)> {
         let deleted = self.deleted_upto();
         let is_candidate = |(dot, version): &(Dot, &Version)| {
-            timeline.get(Generation::Value(*dot)).is_some_and(|state| state.is_live(at))
+            timeline.get(Cohort::Value(*dot)).is_some_and(|state| state.is_live(at))
                 && Some(version.stamp) > deleted
                 && version.value.value().is_none_or(|value| value.integer().is_some())
         };
@@ -60,21 +60,21 @@ impl SiblingSet {
         }
     }
 
-    /// Returns `true` if a generation contributes to the resolved value with this dot and type.
+    /// Returns `true` if a cohort contributes to the resolved value with this dot and type.
     pub(crate) fn is_part_of(
         &self,
-        state: &GenerationState,
+        state: &CohortState,
         (dot, kind): (Dot, Option<CrdtType>),
         timeline: &Timeline,
         (at, last_writer_wins): (WallTime, bool),
     ) -> bool {
         let is_integer = |version: &Version| version.value.value().and_then(Value::integer).is_some();
-        match state.generation {
-            Generation::Crdt(own, _) => Some(own) == kind && state.is_live(at),
-            Generation::Value(own) if kind == Some(CrdtType::Counter) => self
+        match state.cohort {
+            Cohort::Crdt { kind: own, .. } => Some(own) == kind && state.is_live(at),
+            Cohort::Value(own) if kind == Some(CrdtType::Counter) => self
                 .base(timeline, at, last_writer_wins)
                 .is_some_and(|(base, version)| base == own && is_integer(version)),
-            Generation::Value(own) => own == dot,
+            Cohort::Value(own) => own == dot,
         }
     }
 
@@ -85,7 +85,7 @@ impl SiblingSet {
         let mut live: ByDot<Version> =
             plain.map(|(dot, version)| (dot, with_lifetime(version, timeline.lifetime(self, dot, version)))).collect();
         for kind in [CrdtType::Counter, CrdtType::Set, CrdtType::Map] {
-            let (shown, expired): (Vec<&GenerationState>, _) =
+            let (shown, expired): (Vec<&CohortState>, _) =
                 timeline.of_type(Some(kind)).partition(|state| state.is_live(at));
             let candidates =
                 if shown.is_empty() { &expired } else { &shown }.iter().map(|state| (state.newest, state.lifetime));
@@ -96,10 +96,10 @@ impl SiblingSet {
             };
             let version = if kind == CrdtType::Counter {
                 let base = self.base(&timeline, at, last_writer_wins).filter(|_| !shown.is_empty());
-                let sum = timeline.runs(|state| state.is_some_and(|state| state.is_live(at))).sum();
+                let sum = timeline.live_sum(at);
                 merged_counter((sum, timestamp, lifetime), base.map(|(dot, _)| dot), &mut live)
             } else {
-                merged_version(kind, self.collection_json(kind, &shown), timestamp, lifetime)
+                merged_version(kind, self.collection_json(kind, &timeline, &shown), timestamp, lifetime)
             };
             live.retain(|dot, other| other.value != Content::Deleted || self.scope(dot).is_some() && !last_writer_wins);
             live.insert(dot, version);
@@ -110,12 +110,12 @@ impl SiblingSet {
         Self { known: self.known.clone(), live, past: self.past.clone(), scopes }
     }
 
-    /// Returns these generations of a set or map. Of the concurrent values of a field, the newest is shown.
-    fn collection_json(&self, kind: CrdtType, shown: &[&GenerationState]) -> String {
+    /// Returns these cohorts of a set or map. Of the concurrent values of a field, the newest is shown.
+    fn collection_json(&self, kind: CrdtType, timeline: &Timeline, shown: &[&CohortState]) -> String {
         let mut entries: BTreeMap<&str, (Timestamp, &Part)> = BTreeMap::new();
         for (dot, version) in self.live() {
-            let generation = self.generation(dot, version);
-            let part = version.value.part().filter(|_| shown.iter().any(|state| Some(state.generation) == generation));
+            let cohort = timeline.cohort_of(self, dot, version);
+            let part = version.value.part().filter(|_| shown.iter().any(|state| Some(state.cohort) == cohort));
             let Some((part, (_, name))) = part.zip(part.and_then(Part::entry)) else { continue };
             let entry = entries.entry(name).or_insert((version.stamp, part));
             *entry = (version.stamp, part).max(*entry);

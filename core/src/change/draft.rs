@@ -7,7 +7,7 @@ use core::mem;
 
 use super::Text;
 use crate::causality::{
-    Content, CrdtType, Dot, FreshDot, Generation, Part, Scope, SiblingSet, Timestamp, UpdateError, Version,
+    Cohort, Content, CrdtType, Cuts, Dot, FreshDot, Part, Scope, SiblingSet, Timestamp, UpdateError, Version,
     VersionVector,
 };
 use crate::time::WallTime;
@@ -27,18 +27,20 @@ impl From<Content> for NewVersion {
     }
 }
 
+type ScopedVersion = (Version, Option<Scope>);
+
 /// A version of a member or field.
 #[derive(Clone, Copy)]
 pub(super) struct Entry {
     pub(super) dot: Dot,
-    pub(super) generation: Generation,
+    pub(super) cohort: Cohort,
     bytes: usize,
 }
 
-/// The size of some generations together. A name counts once, with its largest version.
+/// The size of some cohorts together. A name counts once, with its largest version.
 #[derive(Default)]
 struct Size {
-    generations: Vec<Generation>,
+    cohorts: Vec<Cohort>,
     names: usize,
     bytes: usize,
 }
@@ -49,18 +51,22 @@ pub(crate) struct Draft {
     set: SiblingSet,
     added: Vec<(FreshDot, Version, Option<Scope>)>,
     replaced: VersionVector,
-    /// The members and fields of each generation, oldest first.
-    entries: BTreeMap<Generation, BTreeMap<(Timestamp, Dot), Version>>,
-    places: BTreeMap<Dot, (Generation, Timestamp)>,
+    /// The members and fields of each cohort, oldest first.
+    entries: BTreeMap<Cohort, BTreeMap<(Timestamp, Dot), ScopedVersion>>,
+    places: BTreeMap<Dot, (Cohort, Timestamp)>,
     names: BTreeMap<Text, Vec<Entry>>,
     /// All other versions.
-    others: BTreeMap<Dot, (Version, Option<Scope>)>,
+    others: BTreeMap<Dot, ScopedVersion>,
     size: Size,
+    /// The cuts by which the members and fields are indexed, and the latest time at which one was written.
+    cuts: Cuts,
+    last_written: WallTime,
 }
 
 impl Draft {
     pub(crate) fn of(set: SiblingSet) -> Self {
-        let mut draft = Self::default();
+        let cuts = Cuts::of(set.live().map(|(dot, version)| (version, set.scope(dot))));
+        let mut draft = Self { cuts, ..Self::default() };
         set.live().for_each(|(dot, version)| draft.index(dot, version.clone(), set.scope(dot).cloned()));
         Self { set, ..draft }
     }
@@ -87,9 +93,8 @@ impl Draft {
         self.replaced.insert(dot);
         self.others.remove(&dot);
         let place = self.places.remove(&dot);
-        let version =
-            place.and_then(|(generation, timestamp)| self.entries.get_mut(&generation)?.remove(&(timestamp, dot)));
-        if let Some((_, name)) = version.as_ref().and_then(entry_of) {
+        let version = place.and_then(|(cohort, timestamp)| self.entries.get_mut(&cohort)?.remove(&(timestamp, dot)));
+        if let Some((_, name)) = version.as_ref().and_then(|(version, _)| entry_of(version)) {
             self.update_name(name, |entries| entries.retain(|entry| entry.dot != dot));
         }
     }
@@ -99,30 +104,46 @@ impl Draft {
             self.others.insert(dot, (version, scope));
             return;
         };
-        let created = if let Some(Scope::Entry(created)) = scope { created } else { WallTime::default() };
-        let generation = Generation::Crdt(kind, created);
-        self.update_name(name, |entries| entries.push(Entry { dot, generation, bytes: version.value.bytes() }));
-        self.places.insert(dot, (generation, version.stamp));
-        self.entries.entry(generation).or_default().insert((version.stamp, dot), version);
+        let (created, written) = Scope::entry_times(scope.as_ref());
+        let cohort = self.cuts.cohort(kind, created, written);
+        self.last_written = self.last_written.max(written);
+        self.update_name(name, |entries| entries.push(Entry { dot, cohort, bytes: version.value.bytes() }));
+        self.places.insert(dot, (cohort, version.stamp));
+        self.entries.entry(cohort).or_default().insert((version.stamp, dot), (version, scope));
     }
 
     fn update_name(&mut self, name: &Text, update: impl FnOnce(&mut Vec<Entry>)) {
         let (entries, size) = (self.names.entry(name.clone()).or_default(), &mut self.size);
-        let before = largest(entries, &size.generations);
+        let before = largest(entries, &size.cohorts);
         update(entries);
-        let after = largest(entries, &size.generations);
+        let after = largest(entries, &size.cohorts);
         size.names = size.names + usize::from(after.is_some()) - usize::from(before.is_some());
         size.bytes = size.bytes + after.unwrap_or(0) - before.unwrap_or(0);
     }
 
-    /// Returns the set with only the newest member or field of each generation. Its types and lifetimes are the same.
+    /// Indexes the members and fields again if a change of the TTLs has moved some to another cohort.
+    pub(super) fn update_cohorts(&mut self) {
+        let cuts = Cuts::of(self.others.values().map(|(version, scope)| (version, scope.as_ref())));
+        let has_moved = cuts.upto(self.last_written) != self.cuts.upto(self.last_written);
+        self.cuts = cuts;
+        if has_moved {
+            self.names.clear();
+            self.size = Size::default();
+            for ((_, dot), (version, scope)) in mem::take(&mut self.entries).into_values().flatten() {
+                self.index(dot, version, scope);
+            }
+        }
+    }
+
+    /// Returns a time after which no member or field was written.
+    pub(super) const fn last_written(&self) -> WallTime {
+        self.last_written
+    }
+
+    /// Returns the set with only the newest member or field of each cohort. Its types and lifetimes are the same.
     pub(super) fn outline(&self) -> SiblingSet {
-        let newest = self.entries.iter().filter_map(|(generation, versions)| {
-            let (Generation::Crdt(_, created), ((_, dot), version)) = (generation, versions.last_key_value()?) else {
-                return None;
-            };
-            Some((*dot, version.clone(), Some(Scope::Entry(*created))))
-        });
+        let newest = self.entries.values().filter_map(BTreeMap::last_key_value);
+        let newest = newest.map(|((_, dot), (version, scope))| (*dot, version.clone(), scope.clone()));
         let others = self.others.iter().map(|(dot, (version, scope))| (*dot, version.clone(), scope.clone()));
         SiblingSet::excerpt(others.chain(newest))
     }
@@ -132,17 +153,17 @@ impl Draft {
         self.names.get(name).map_or(&[], Vec::as_slice)
     }
 
-    /// Yields the versions of a generation. A counter has none of its own.
-    pub(super) fn dots_of(&self, generation: Generation) -> impl Iterator<Item = Dot> {
-        let value = if let Generation::Value(dot) = generation { Some(dot) } else { None };
-        self.entries.get(&generation).into_iter().flat_map(BTreeMap::keys).map(|(_, dot)| *dot).chain(value)
+    /// Yields the versions of a cohort. A counter has none of its own.
+    pub(super) fn dots_of(&self, cohort: Cohort) -> impl Iterator<Item = Dot> {
+        let value = if let Cohort::Value(dot) = cohort { Some(dot) } else { None };
+        self.entries.get(&cohort).into_iter().flat_map(BTreeMap::keys).map(|(_, dot)| *dot).chain(value)
     }
 
-    /// Returns the number of names in these generations, and their bytes.
-    pub(super) fn size(&mut self, generations: &[Generation]) -> (usize, usize) {
-        if self.size.generations != generations {
-            let sizes = self.names.values().filter_map(|entries| largest(entries, generations));
-            self.size = Size { generations: generations.to_vec(), names: sizes.clone().count(), bytes: sizes.sum() };
+    /// Returns the number of names in these cohorts, and their bytes.
+    pub(super) fn size(&mut self, cohorts: &[Cohort]) -> (usize, usize) {
+        if self.size.cohorts != cohorts {
+            let sizes = self.names.values().filter_map(|entries| largest(entries, cohorts));
+            self.size = Size { cohorts: cohorts.to_vec(), names: sizes.clone().count(), bytes: sizes.sum() };
         }
         (self.size.names, self.size.bytes)
     }
@@ -152,7 +173,7 @@ fn entry_of(version: &Version) -> Option<(CrdtType, &Text)> {
     version.value.part().and_then(Part::entry)
 }
 
-/// Returns the size of the largest version that a name has in these generations.
-pub(super) fn largest(entries: &[Entry], generations: &[Generation]) -> Option<usize> {
-    entries.iter().filter(|entry| generations.contains(&entry.generation)).map(|entry| entry.bytes).max()
+/// Returns the size of the largest version that a name has in these cohorts.
+pub(super) fn largest(entries: &[Entry], cohorts: &[Cohort]) -> Option<usize> {
+    entries.iter().filter(|entry| cohorts.contains(&entry.cohort)).map(|entry| entry.bytes).max()
 }

@@ -5,7 +5,7 @@ use alloc::vec::Vec;
 
 use super::removal::ttl_dots;
 use super::{NewVersion, Rules};
-use crate::causality::{Content, Counter, CrdtType, Dot, Generation, Part, Scope, SiblingSet, Timeline, VersionVector};
+use crate::causality::{Cohort, Content, Counter, CrdtType, Dot, Part, Scope, SiblingSet, Timeline, VersionVector};
 
 /// A put or delete.
 pub(crate) struct Overwrite {
@@ -23,17 +23,18 @@ impl Overwrite {
         let timeline = Timeline::of(set);
         let expired = if self.cleans_up { rules.removable(set, &timeline) } else { BTreeSet::new() };
         let (mut left, mut superseded) = (BTreeSet::new(), BTreeSet::<Dot>::new());
-        for (dot, generation) in set.live().filter_map(|(dot, version)| Some((dot, set.generation(dot, version)?))) {
-            _ = match generation {
-                Generation::Value(_) if expired.contains(&generation) => replaces.insert(dot),
+        for (dot, cohort) in set.live().filter_map(|(dot, version)| Some((dot, timeline.cohort_of(set, dot, version)?)))
+        {
+            _ = match cohort {
+                Cohort::Value(_) if expired.contains(&cohort) => replaces.insert(dot),
                 // Each would take a dot range of the vector.
-                Generation::Crdt(..) if expired.contains(&generation) => superseded.insert(dot),
-                _ => !replaces.covers(dot) && left.insert(generation),
+                Cohort::Crdt { .. } if expired.contains(&cohort) => superseded.insert(dot),
+                _ => !replaces.covers(dot) && left.insert(cohort),
             };
         }
         // Without a record of the deleted increments, a concurrent state would bring them back.
         let mut reset = self.increments;
-        reset.join(&timeline.runs(|state| state.is_none_or(|state| expired.contains(&state.generation))));
+        reset.join(&timeline.runs(|state| state.is_none_or(|state| expired.contains(&state.cohort))));
         set.counters().filter(|(_, state)| state.is_reset()).for_each(|(_, state)| reset.join(state));
         reset.reset();
         let mut counter = timeline.counter.clone();
@@ -46,9 +47,9 @@ impl Overwrite {
             // Not through the vector: a retry is recognised by it, also on a coordinator that has seen more.
             superseded.extend((repeats_reset && reset.includes(state)).then_some(dot));
         }
-        left.extend(counter.generations().map(|(_, created, _)| Generation::Crdt(CrdtType::Counter, created)));
+        left.extend(timeline.counter_cohorts_after(&reset));
 
-        let is_removed = |generation| timeline.get(generation).is_some() && !left.contains(&generation);
+        let is_removed = |cohort| timeline.get(cohort).is_some() && !left.contains(&cohort);
         let (needed, mut parts) = rules.needed_ttls(&timeline, |_| true, is_removed);
         for dot in ttl_dots(set) {
             _ = if needed.contains(&dot) { replaces.remove(dot) } else { self.cleans_up && replaces.insert(dot) };
@@ -61,12 +62,13 @@ impl Overwrite {
 
 /// Returns the scope with which a tombstone keeps hiding what the deleted data did. `parts` are written with it.
 pub(crate) fn tombstone_scope(set: &SiblingSet, replaces: &VersionVector, parts: &[NewVersion]) -> Option<Scope> {
+    let timeline = Timeline::of(set);
     let replaced =
         set.live().filter(|(dot, _)| replaces.covers(*dot)).filter_map(|(dot, version)| match version.value {
             Content::Deleted => set.scope(dot).cloned(),
-            _ => set.generation(dot, version).map(|_| Scope::Tombstone(version.stamp)),
+            _ => timeline.cohort_of(set, dot, version).map(|_| Scope::Tombstone(version.stamp)),
         });
-    let (timeline, mut left) = (Timeline::of(set), set.counter());
+    let mut left = set.counter();
     for part in parts {
         if let Content::Part(Part::Counter(reset)) = &part.content {
             left.join(reset);

@@ -1,6 +1,5 @@
 //! Works out which versions of a key a change replaces, and which it writes.
 
-use alloc::boxed::Box;
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::string::ToString;
 use alloc::vec::Vec;
@@ -9,8 +8,8 @@ use super::draft::{Draft, NewVersion, largest};
 use super::removal::ttl_dots;
 use super::{Change, Edit, Expiry, Resolution, Rules, check_size};
 use crate::causality::{
-    Content, Counter, CrdtType, Dot, Generation, GenerationState, Part, Scope, SiblingSet, Timeline, Timestamp,
-    TtlScope,
+    Cohort, CohortState, Content, Counter, CrdtType, Dating, Dot, Generation, Part, Scope, SiblingSet, Timeline,
+    Timestamp, TtlDates, TtlScope,
 };
 use crate::error::RequestError;
 use crate::limits;
@@ -39,6 +38,17 @@ pub(crate) struct Increment {
     pub(crate) amount: i64,
     /// The creation time of its generation.
     pub(crate) created: WallTime,
+    pub(crate) dating: Option<Dating>,
+}
+
+/// The place of a change's additions.
+#[derive(Clone, Copy)]
+struct Target {
+    /// The cohort whose TTLs they share.
+    cohort: Cohort,
+    /// The creation time of their generation.
+    created: WallTime,
+    dating: Dating,
 }
 
 impl Plan {
@@ -49,8 +59,8 @@ impl Plan {
         let mut expired = rules.removable(set, &timeline);
         if set.lacks_value(rules.now) {
             let dropped = set.live().filter(|(_, version)| matches!(version.value, Content::Ended(_)));
-            expired.extend(dropped.map(|(dot, _)| Generation::Value(dot)));
-            expired.extend(timeline.of_type(Some(CrdtType::Counter)).map(|state| state.generation));
+            expired.extend(dropped.map(|(dot, _)| Cohort::Value(dot)));
+            expired.extend(timeline.of_type(Some(CrdtType::Counter)).map(|state| state.cohort));
         }
         if expired.is_empty() {
             return None;
@@ -66,8 +76,7 @@ impl Plan {
     pub(crate) fn of(change: &Change, draft: &mut Draft, rules: &Rules) -> Result<Option<Self>, RequestError> {
         let mut planner = Planner::new(draft, rules);
         if change.replace {
-            (planner.shown, planner.removed) =
-                (None, planner.timeline.generation_states().map(|state| state.generation).collect());
+            (planner.shown, planner.removed) = (None, planner.timeline.cohorts().map(|state| state.cohort).collect());
         }
         let exists = match &change.edit {
             Edit::Keep => planner.shown.is_some(),
@@ -119,15 +128,15 @@ struct Planner<'a> {
     outline: SiblingSet,
     timeline: Timeline,
     shown: Option<Shown>,
-    /// The generation to which the change adds.
-    target: Option<(CrdtType, WallTime)>,
-    /// The generations of which it leaves nothing.
-    removed: BTreeSet<Generation>,
+    target: Option<Target>,
+    /// The cohorts of which it leaves nothing.
+    removed: BTreeSet<Cohort>,
     plan: Plan,
 }
 
 impl<'a> Planner<'a> {
     fn new(draft: &'a mut Draft, rules: &'a Rules) -> Self {
+        draft.update_cohorts();
         let (outline, last_writer_wins) = (draft.outline(), rules.resolution == Resolution::LastWriterWins);
         let (timeline, resolved) = (Timeline::of(&outline), outline.clone().resolved(rules.now, last_writer_wins));
         let has_siblings = rules.resolution == Resolution::Siblings;
@@ -135,40 +144,48 @@ impl<'a> Planner<'a> {
         let shown = newest.and_then(|(dot, version)| {
             let value = version.value.value()?.clone();
             // An earlier release may have stored a plain value under the content type of a CRDT.
-            let kind = CrdtType::of(&value.content_type).filter(|_| timeline.get(Generation::Value(dot)).is_none());
+            let kind = CrdtType::of(&value.content_type).filter(|_| timeline.get(Cohort::Value(dot)).is_none());
             Some(Shown { dot, timestamp: version.stamp, kind, value, _expiry: version.value.expires_at() })
         });
         // The values that the newest one hides must not reappear after the change.
-        let is_shown = |state: &GenerationState| {
+        let is_shown = |state: &CohortState| {
             shown.as_ref().is_some_and(|shown| {
                 outline.is_part_of(state, (shown.dot, shown.kind), &timeline, (rules.now, last_writer_wins))
             })
         };
-        let hidden =
-            timeline.generation_states().filter(|state| !has_siblings && state.is_live(rules.now) && !is_shown(state));
-        let removed = hidden.map(|state| state.generation).collect();
-        let after =
-            timeline.generation_states().filter(|state| !state.is_live(rules.now)).map(|state| state.newest.0).max();
+        let hidden = timeline.cohorts().filter(|state| !has_siblings && state.is_live(rules.now) && !is_shown(state));
+        let removed = hidden.map(|state| state.cohort).collect();
+        let after = timeline.cohorts().filter(|state| !state.is_live(rules.now)).map(|state| state.newest.0).max();
         let plan = Plan { after: after.unwrap_or_default(), ..Plan::default() };
         Self { draft, rules, outline, timeline, shown, target: None, removed, plan }
     }
 
-    /// Yields the generations that are live and stay.
-    fn live(&self) -> impl Iterator<Item = &GenerationState> {
-        self.timeline
-            .generation_states()
-            .filter(|state| state.is_live(self.rules.now) && !self.removed.contains(&state.generation))
+    /// Yields the cohorts that are live and stay.
+    fn live(&self) -> impl Iterator<Item = &CohortState> {
+        self.timeline.cohorts().filter(|state| state.is_live(self.rules.now) && !self.removed.contains(&state.cohort))
     }
 
-    /// Chooses the generation to add to: the one that lives longest, or else a new one. Returns its creation time.
-    fn choose_target(&mut self, kind: CrdtType) -> WallTime {
-        let of_kind = self.live().filter(|state| state.generation.crdt_type() == Some(kind));
-        let longest = of_kind.map(|state| (state.lifetime, state.created)).max().map(|(_, created)| created);
-        let is_unused = |created: &WallTime| self.timeline.get(Generation::Crdt(kind, *created)).is_none();
-        let created = longest.or_else(|| (self.rules.now.0..u64::MAX).map(WallTime).find(is_unused));
-        let created = created.filter(|_| self.rules.has_scopes).unwrap_or_default();
-        self.target = Some((kind, created));
-        created
+    /// Chooses the cohort to add to: the one that lives longest, or else that of a new generation.
+    fn choose_target(&mut self, kind: CrdtType) -> Target {
+        let of_kind = self.live().filter(|state| state.cohort.crdt_type() == Some(kind));
+        let longest = of_kind.map(|state| (state.lifetime, state.created, state.cohort)).max();
+        let (created, from) = match longest {
+            _ if !self.rules.has_scopes => Default::default(),
+            Some((.., Cohort::Crdt { created, from, .. })) => (created, from),
+            _ => {
+                let is_used = |time| {
+                    self.timeline.cohorts().any(|state| state.cohort.generation() == Generation::Crdt(kind, time))
+                };
+                let created =
+                    (self.rules.now.0..u64::MAX).map(WallTime).find(|time| !is_used(*time)).unwrap_or_default();
+                (created, created)
+            }
+        };
+        // With a clock that is behind, the addition would otherwise join an earlier cohort, which has expired.
+        let dating = Dating { written: self.rules.now.max(from), cohort_from: from };
+        let target = Target { cohort: Cohort::Crdt { kind, created, from }, created, dating };
+        self.target = Some(target);
+        target
     }
 
     fn add(&mut self, amount: i64, is_replacement: bool) -> Result<(), RequestError> {
@@ -178,29 +195,35 @@ impl<'a> Planner<'a> {
         number.checked_add(amount).ok_or(RequestError::Overflow)?;
         // A replacement counts from a plain value, so that a concurrent retry does not double it.
         self.plan.versions.extend(is_replacement.then(|| Content::Value(Value::json(amount.to_string())).into()));
-        // Expired runs stay under their old dots, so that they are garbage-collected together with their TTL.
-        let state = self.timeline.runs(|state| state.is_none_or(|state| state.is_live(self.rules.now)));
-        let (amount, created) = (if is_replacement { 0 } else { amount }, self.choose_target(CrdtType::Counter));
-        (self.plan.increment, self.plan.count) = (Some(Increment { state, amount, created }), 1);
+        let amount = if is_replacement { 0 } else { amount };
+        let Target { created, dating, .. } = self.choose_target(CrdtType::Counter);
+        // Expired generations stay under their old dots, so that they are garbage-collected together with their TTL.
+        let is_carried = |state: &CohortState| {
+            state.is_live(self.rules.now) || state.cohort.generation() == Generation::Crdt(CrdtType::Counter, created)
+        };
+        let state = self.timeline.runs(|state| state.is_none_or(is_carried));
+        self.plan.increment =
+            Some(Increment { state, amount, created, dating: self.rules.has_dates.then_some(dating) });
+        self.plan.count = 1;
         Ok(())
     }
 
     /// Plans the change of a set or map. Returns true if it has a member or field afterwards.
     fn edit_entries(&mut self, Change { edit, replace, .. }: &Change) -> Result<bool, RequestError> {
         let kind = collection_type(edit, self.shown.as_ref().map(|shown| shown.kind))?;
-        let is_edited = |generation: &Generation| generation.crdt_type() == kind;
-        let live: Vec<Generation> = self.live().map(|state| state.generation).filter(is_edited).collect();
-        let ((mut names, mut bytes), mut replaced) = (self.draft.size(&live), BTreeMap::<Generation, usize>::new());
+        let is_edited = |cohort: &Cohort| cohort.crdt_type() == kind;
+        let live: Vec<Cohort> = self.live().map(|state| state.cohort).filter(is_edited).collect();
+        let ((mut names, mut bytes), mut replaced) = (self.draft.size(&live), BTreeMap::<Cohort, usize>::new());
         let removed = edit.removed().into_iter().flatten().map(|name| (name, None));
         for (name, after) in edit.written().map(|(name, bytes)| (name, Some(bytes))).chain(removed) {
             let before = largest(self.draft.named(name), &live);
             names = names + usize::from(after.is_some()) - usize::from(before.is_some());
             bytes = bytes + after.unwrap_or(0) - before.unwrap_or(0);
             self.plan.count += u32::from(before.is_some() != after.is_some());
-            // Emptying an expired generation would remove its TTL, and revive what others have added to it.
-            for entry in self.draft.named(name).iter().filter(|entry| live.contains(&entry.generation)) {
+            // Emptying an expired cohort would remove its TTL, and revive what others have added to it.
+            for entry in self.draft.named(name).iter().filter(|entry| live.contains(&entry.cohort)) {
                 self.plan.replaced.insert(entry.dot);
-                *replaced.entry(entry.generation).or_default() += 1;
+                *replaced.entry(entry.cohort).or_default() += 1;
             }
         }
         let adds = kind.filter(|_| edit.written().next().is_some());
@@ -213,24 +236,27 @@ impl<'a> Planner<'a> {
             check_size(names, bytes, if *replace { factor } else { 1 })?;
         }
         if let Some(kind) = adds {
-            let created = self.choose_target(kind);
-            replaced.remove(&Generation::Crdt(kind, created));
-            self.write_entries(edit, created);
+            let target = self.choose_target(kind);
+            replaced.remove(&target.cohort);
+            self.write_entries(edit, target);
         }
-        let emptied =
-            replaced.into_iter().filter(|(generation, count)| self.draft.dots_of(*generation).nth(*count).is_none());
-        self.removed.extend(emptied.map(|(generation, _)| generation));
+        let emptied = replaced.into_iter().filter(|(cohort, count)| self.draft.dots_of(*cohort).nth(*count).is_none());
+        self.removed.extend(emptied.map(|(cohort, _)| cohort));
         Ok(names > 0)
     }
 
     /// A member that exists already gets a new dot too, so that it survives a concurrent removal.
-    fn write_entries(&mut self, edit: &Edit, created: WallTime) {
+    fn write_entries(&mut self, edit: &Edit, Target { created, dating, .. }: Target) {
         let parts: Vec<Part> = match edit {
             Edit::Set { insert, .. } => insert.iter().cloned().map(Part::Member).collect(),
             Edit::Map { set, .. } => set.iter().map(|(name, value)| Part::Field(name.clone(), value.clone())).collect(),
             Edit::Keep | Edit::Add(_) | Edit::Remove(_) => Vec::new(),
         };
-        let scope = self.rules.has_scopes.then_some(Scope::Entry(created));
+        let scope = if self.rules.has_dates {
+            Some(Scope::DatedEntry { created, written: dating.written })
+        } else {
+            self.rules.has_scopes.then_some(Scope::Entry(created))
+        };
         let version = |part| NewVersion { content: Content::Part(part), scope: scope.clone(), timestamp: None };
         self.plan.versions.extend(parts.into_iter().map(version));
     }
@@ -238,25 +264,38 @@ impl<'a> Planner<'a> {
     fn set_ttl(&mut self, expiry: Option<WallTime>) {
         planted!(self.rules.bugs, ExpireRewritesValue, {
             if let Some(Shown { dot, kind: None, value, .. }) = &self.shown {
-                self.removed.insert(Generation::Value(*dot));
+                self.removed.insert(Cohort::Value(*dot));
                 return self.plan.versions.push(Content::new(value.clone(), expiry).into());
             }
         });
-        let target = self.target.map(|(kind, created)| (Generation::Crdt(kind, created), created));
-        let live: BTreeMap<_, _> = self.live().map(|state| (state.generation, state.created)).chain(target).collect();
-        let expired = self
-            .timeline
-            .generation_states()
-            .filter(|state| !state.is_live(self.rules.now))
-            .map(|state| state.generation);
-        let scope = TtlScope {
-            since: live.values().min().copied(),
-            live: live.into_keys().collect(),
-            expired: expired.collect(),
-        };
-        let scope = self.rules.has_scopes.then(|| Scope::Ttl(Box::new(scope)));
+        let scope = self.rules.has_scopes.then(|| self.ttl_scope());
         self.plan.versions.push(NewVersion { content: Content::Part(Part::Expiry(expiry)), scope, timestamp: None });
         self.plan.after = self.outline.live().map(|(_, version)| version.stamp).max().unwrap_or_default();
+    }
+
+    /// Returns what a new TTL records of the key.
+    fn ttl_scope(&self) -> Scope {
+        let Rules { now, has_dates, .. } = *self.rules;
+        let target = self.target.map(|target| (target.cohort, target.dating.cohort_from));
+        let live = || self.live().map(|state| (state.cohort, state.created)).chain(target);
+        let generations: BTreeSet<Generation> = live().map(|(cohort, _)| cohort.generation()).collect();
+        let expired = self.timeline.cohorts().filter(|state| !state.is_live(now)).map(|state| state.cohort);
+        // The dates name the expired CRDTs, but only up to their expiry.
+        let expired = expired.filter(|cohort| !has_dates || cohort.crdt_type().is_none());
+        let scope = TtlScope {
+            since: live().map(|(_, created)| created).min(),
+            live: generations.into_iter().collect(),
+            expired: expired.map(Cohort::generation).collect(),
+        };
+        let counter = &self.timeline.counter;
+        let written =
+            counter.steps().map(|(_, _, written, _)| written).chain(self.target.map(|own| own.dating.written));
+        let dates = TtlDates {
+            seen: written.fold(now.max(self.draft.last_written()), WallTime::max),
+            expired: self.timeline.expired_beginnings(now),
+            steps: counter.last_steps(),
+        };
+        Scope::of_ttl(scope, has_dates.then_some(dates))
     }
 
     /// Replaces the tombstones, except those that must keep hiding older values which arrive late. Writes a new one if
@@ -290,19 +329,24 @@ impl<'a> Planner<'a> {
         }
     }
 
-    /// Replaces the removed generations, and the TTLs and states of the counter that are no longer needed.
+    /// Replaces the removed cohorts, and the TTLs and states of the counter that are no longer needed.
     fn remove(&mut self, sets_ttl: bool) {
         let Self { draft, rules, outline, timeline, removed, plan, .. } = self;
-        plan.replaced.extend(removed.iter().flat_map(|generation| draft.dots_of(*generation)));
-        let keeps_ttl = |state: &GenerationState| !sets_ttl || !state.is_live(rules.now);
-        let (needed, copies) = rules.needed_ttls(timeline, keeps_ttl, |generation| removed.contains(&generation));
-        plan.replaced.extend(ttl_dots(outline).filter(|dot| !needed.contains(dot)));
-        plan.versions.extend(copies);
-
+        plan.replaced.extend(removed.iter().flat_map(|cohort| draft.dots_of(*cohort)));
         // Without a record of the deleted increments, a concurrent state would bring them back.
-        let mut state = timeline.runs(|state| state.is_none_or(|state| removed.contains(&state.generation)));
+        let mut state = timeline.runs(|state| state.is_none_or(|state| removed.contains(&state.cohort)));
         let deletes = !state.is_reset();
         state.reset();
+        if deletes {
+            // A reset takes the earlier increments of a run with it.
+            let left = timeline.counter_cohorts_after(&state);
+            let counters = timeline.of_type(Some(CrdtType::Counter)).map(|state| state.cohort);
+            removed.extend(counters.filter(|cohort| !left.contains(cohort)));
+        }
+        let keeps_ttl = |state: &CohortState| !sets_ttl || !state.is_live(rules.now);
+        let (needed, copies) = rules.needed_ttls(timeline, keeps_ttl, |cohort| removed.contains(&cohort));
+        plan.replaced.extend(ttl_dots(outline).filter(|dot| !needed.contains(dot)));
+        plan.versions.extend(copies);
         match &mut plan.increment {
             Some(increment) => {
                 state.join(&increment.state);

@@ -1,13 +1,12 @@
 //! What any write removes besides its target: data whose expiry all owners have confirmed, and TTLs that no longer
 //! apply to anything. Neither changes what a read returns.
 
-use alloc::boxed::Box;
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
 
 use super::NewVersion;
 use crate::causality::{
-    Content, Dot, Generation, GenerationState, Lifetime, Part, Scope, SiblingSet, Timeline, TtlScope,
+    Cohort, CohortState, Content, Dot, Lifetime, Part, Scope, SiblingSet, Timeline, TtlDates, TtlScope,
 };
 use crate::config::{Strategies, Strategy};
 use crate::id::Key;
@@ -53,19 +52,21 @@ pub(crate) struct Rules {
     pub(crate) resolution: Resolution,
     /// False while earlier releases may be members, which cannot decode a scope.
     pub(crate) has_scopes: bool,
+    /// Likewise for the times of writes, without which a TTL cannot spare them.
+    pub(crate) has_dates: bool,
     pub(crate) bugs: Planted,
 }
 
 impl Rules {
-    /// Returns the expired generations to remove: the confirmed ones, and those beyond the limits. The earliest stay,
+    /// Returns the expired cohorts to remove: the confirmed ones, and those beyond the limits. The earliest stay,
     /// because an owner that has been unreachable since cannot have seen, and extended, the later ones. So does
     /// the latest, which an owner that has only just become unreachable may have extended.
-    pub(super) fn removable(&self, set: &SiblingSet, timeline: &Timeline) -> BTreeSet<Generation> {
-        let is_unconfirmed = |state: &&GenerationState| !state.is_live(self.now) && state.is_live(self.confirmed);
+    pub(super) fn removable(&self, set: &SiblingSet, timeline: &Timeline) -> BTreeSet<Cohort> {
+        let is_unconfirmed = |state: &&CohortState| !state.is_live(self.now) && state.is_live(self.confirmed);
         let mut sizes: BTreeMap<Lifetime, (usize, usize)> =
-            timeline.generation_states().filter(is_unconfirmed).map(|state| (state.lifetime, (0, 0))).collect();
+            timeline.cohorts().filter(is_unconfirmed).map(|state| (state.lifetime, (0, 0))).collect();
         for (dot, version) in set.live() {
-            let state = set.generation(dot, version).and_then(|generation| timeline.get(generation));
+            let state = timeline.cohort_of(set, dot, version).and_then(|cohort| timeline.get(cohort));
             if let Some((versions, bytes)) = state.and_then(|state| sizes.get_mut(&state.lifetime)) {
                 (*versions, *bytes) = (*versions + 1, *bytes + version.value.bytes());
             }
@@ -76,33 +77,36 @@ impl Rules {
             let is_large = versions > limits::CRDT_ENTRIES_MAX || bytes > limits::UNCONFIRMED_BYTES_MAX;
             (is_large || index >= limits::UNCONFIRMED_EXPIRIES_MAX).then_some(lifetime)
         });
-        let is_excess = |state: &&GenerationState| {
+        let is_excess = |state: &&CohortState| {
             is_unconfirmed(state) && excess.is_some_and(|from| (from..latest).contains(&state.lifetime))
         };
-        let removable = timeline.generation_states().filter(|state| !state.is_live(self.confirmed) || is_excess(state));
-        removable.map(|state| state.generation).collect()
+        let removable = timeline.cohorts().filter(|state| !state.is_live(self.confirmed) || is_excess(state));
+        removable.map(|state| state.cohort).collect()
     }
 
-    /// Returns the TTLs that must stay, so that the generations for which `keeps_ttl` holds expire as before. A counter
+    /// Returns the TTLs that must stay, so that the cohorts for which `keeps_ttl` holds expire as before. A counter
     /// that has its TTL from a plain value which `is_removed` gets a copy.
     pub(super) fn needed_ttls(
         &self,
         timeline: &Timeline,
-        keeps_ttl: impl Fn(&GenerationState) -> bool,
-        is_removed: impl Fn(Generation) -> bool,
+        keeps_ttl: impl Fn(&CohortState) -> bool,
+        is_removed: impl Fn(Cohort) -> bool,
     ) -> (BTreeSet<Dot>, Vec<NewVersion>) {
         let (mut needed, mut copies) = (BTreeSet::new(), Vec::new());
-        for state in timeline.generation_states().filter(|state| keeps_ttl(state) && !is_removed(state.generation)) {
+        for state in timeline.cohorts().filter(|state| keeps_ttl(state) && !is_removed(state.cohort)) {
             let Some(&(timestamp, _)) = state.ttls.last() else { continue };
             // An overridden TTL of expired data may still be running, and must not apply to the next generation.
             let ttls = if state.is_live(self.now) { &state.ttls[..] } else { &state.ttls[state.ttls.len() - 1..] };
             needed.extend(ttls.iter().map(|(_, dot)| *dot));
-            if self.has_scopes && ttls.iter().any(|(_, dot)| is_removed(Generation::Value(*dot))) {
-                let scope = TtlScope { live: Vec::from([state.generation]), ..TtlScope::default() };
+            if self.has_scopes && ttls.iter().any(|(_, dot)| is_removed(Cohort::Value(*dot))) {
+                let generation = state.cohort.generation();
+                let scope = TtlScope { live: Vec::from([generation]), ..TtlScope::default() };
+                // The earlier cohorts of its generation have their own TTLs.
+                let dates = TtlDates { expired: Vec::from([(generation, state.created)]), ..TtlDates::default() };
                 let content = Content::Part(Part::Expiry(state.lifetime.expiry()));
                 copies.push(NewVersion {
                     content,
-                    scope: Some(Scope::Ttl(Box::new(scope))),
+                    scope: Some(Scope::of_ttl(scope, self.has_dates.then_some(dates))),
                     timestamp: Some(timestamp),
                 });
             }

@@ -5,6 +5,7 @@ use alloc::sync::Arc;
 
 use quorate_core::causality::{self, Dot, SiblingSet, VersionVector};
 use quorate_core::change::Edit;
+use quorate_core::cluster_version::ClusterVersion;
 use quorate_core::config::Strategy;
 use quorate_core::error::RequestError;
 use quorate_core::hash::Position;
@@ -102,8 +103,19 @@ impl Checker {
         let written_after = if is_retry { Time::ZERO } else { open.began };
         let expiry = success.set.expires_at().filter(|_| !is_retry);
         let region = quorum_region(cluster, open);
-        let acknowledgement =
-            Acknowledgement { dot, seen, replaced, expiry, strict_order, region, written_after, at: cluster.now };
+        let mut routings = cluster.hosts.iter().filter_map(|host| host.shards().iter().find_map(Shard::routing));
+        let is_dated = routings.all(|routing| routing.rings.layout().cluster_version() >= ClusterVersion::KEPT_WRITES);
+        let acknowledgement = Acknowledgement {
+            dot,
+            seen,
+            replaced,
+            expiry,
+            strict_order,
+            region,
+            written_after,
+            is_dated,
+            at: cluster.now,
+        };
         self.crdts
             .acknowledge(key, token, acknowledgement, |dot| cluster.has_forgotten(Position::of(key).slice(), dot));
     }

@@ -127,7 +127,10 @@ fn check_history(seed: u64, config: Config, has_regions: bool) -> Result<(), Str
         let recent = |read: Option<usize>| read.map(|_| history.reads().saturating_sub(age));
         let operation =
             match pick(&mut rng, operations(kind, 1).into_iter().chain(operations(kind, 0).into_iter().take(5))) {
-                // The model does not know the limit.
+                // The model does not know the limits.
+                _ if history.replica(node).longest_run() >= limits::COUNTER_STEPS_MAX => {
+                    Operation::Delete { read: None }
+                }
                 _ if history.replica(node).expired(history.now() + 1_000).len() > limits::UNCONFIRMED_EXPIRIES_MAX => {
                     Operation::Delete { read: None }
                 }

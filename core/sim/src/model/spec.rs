@@ -1,4 +1,4 @@
-//! The rules of "What a read returns" in `docs/consistency.md`, as naive code. A replica is the set of items that it
+//! The rules for reads in `docs/consistency.md`, and for expiry in `docs/crdts.md`, as naive code. A replica is the set of items that it
 //! has heard of, and the set of those that it knows to be removed. It uses nothing from the rest of the crate.
 
 use alloc::collections::{BTreeMap, BTreeSet};
@@ -28,6 +28,13 @@ pub(super) enum Strategy {
 /// A type and a creation time.
 type Generation = (Type, u64);
 
+/// A generation, and the last time before a write to it at which a TTL ended. The data of a cohort expires together.
+type Cohort = (Type, u64, u64);
+
+const fn generation_of((kind, created, _): Cohort) -> Generation {
+    (kind, created)
+}
+
 /// A node, and the number of its crashes so far.
 pub(super) type Incarnation = (u8, usize);
 
@@ -53,6 +60,7 @@ impl Item {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 struct Data {
     generation: Generation,
+    written: u64,
     run: Option<Run>,
     name: char,
     number: i64,
@@ -69,7 +77,8 @@ struct Ttl {
     writer: Option<Incarnation>,
     since: u64,
     live: Vec<Generation>,
-    expired: Vec<Generation>,
+    /// What these generations had before these times.
+    expired: Vec<(Generation, u64)>,
 }
 
 /// A value in a response.
@@ -79,7 +88,7 @@ pub(super) struct Shown {
     pub(super) text: String,
     pub(super) expiry: u64,
     time: u64,
-    generations: Vec<Generation>,
+    cohorts: Vec<Cohort>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -109,8 +118,13 @@ impl Replica {
         self.removed.extend(self.items.extract_if(.., is_removed));
     }
 
+    /// Removes data. An increment takes the earlier ones of its run with it.
     fn remove_data(&mut self, is_removed: impl Fn(&Data) -> bool) {
-        self.remove(|item| matches!(item, Item::Data(_, data) if is_removed(data)));
+        let removed: Vec<Data> = self.data().map(|(_, data)| data).filter(is_removed).collect();
+        let goes_with = |data: &Data, other: &Data| {
+            data == other || data.run.is_some() && data.run == other.run && data.written < other.written
+        };
+        self.remove(|item| matches!(item, Item::Data(_, data) if removed.iter().any(|other| goes_with(data, other))));
     }
 
     /// Yields the data, oldest first.
@@ -124,19 +138,40 @@ impl Replica {
             .filter_map(|item| if let Item::Tombstone(time, of) = item { Some((*time, *of)) } else { None })
     }
 
-    fn generations(&self) -> BTreeSet<Generation> {
-        self.data().map(|(_, data)| data.generation).collect()
+    /// Yields the times at which a TTL ceases or begins to apply to new data.
+    fn cuts(&self) -> impl Iterator<Item = u64> {
+        self.items.iter().flat_map(|item| match item {
+            Item::Data(_, data) => Vec::from([data.expiry]),
+            Item::Ttl(_, ttl) => ttl
+                .expired
+                .iter()
+                .filter(|(of, _)| of.0 != Type::Plain)
+                .map(|(_, until)| *until)
+                .chain([ttl.expiry])
+                .collect(),
+            Item::Tombstone(..) => Vec::new(),
+        })
     }
 
-    /// Returns the expiry time of a generation, and the TTLs that apply to it, oldest first.
-    fn ttls(&self, generation @ (kind, created): Generation) -> (u64, Vec<(Ttl, &Item)>) {
+    fn cohort(&self, data: &Data) -> Cohort {
+        let (kind, created) = data.generation;
+        (kind, created, self.cuts().filter(|cut| *cut <= data.written).fold(created, u64::max))
+    }
+
+    fn cohorts(&self) -> BTreeSet<Cohort> {
+        self.data().map(|(_, data)| self.cohort(&data)).collect()
+    }
+
+    /// Returns the expiry time that its own TTLs give a cohort, and those TTLs, oldest first.
+    fn ttls(&self, cohort @ (kind, created, from): Cohort) -> (u64, Vec<(Ttl, &Item)>) {
+        let generation = generation_of(cohort);
         let (mut expiry, mut ttls) = (NEVER, Vec::new());
         for item in &self.items {
             match item {
                 Item::Ttl(_, ttl) => ttls.push((ttl.clone(), item)),
                 Item::Data(_, data) if data.generation == generation => expiry = data.expiry,
                 Item::Data(since, data) if kind == Type::Counter && data.generation.0 == Type::Plain => {
-                    let (expiry, mut changes) = self.ttls(data.generation);
+                    let (expiry, mut changes) = self.ttls(self.cohort(data));
                     let (time, expired) =
                         changes.pop().map_or((*since, Vec::new()), |(ttl, _)| (ttl.time, ttl.expired));
                     let (writer, since, live) = (None, *since, Vec::new());
@@ -147,25 +182,48 @@ impl Replica {
         }
         ttls.sort();
         ttls.retain(|(ttl, _)| {
-            let overlaps = ttl.since < expiry && created < if kind == Type::Plain { ttl.time } else { ttl.expiry };
-            let applies = ttl.live.contains(&generation) || overlaps && !ttl.expired.contains(&generation);
+            let is_written_later = from >= ttl.expiry;
+            let was_expired = ttl.expired.iter().any(|(of, until)| *of == generation && from < *until);
+            let overlaps = ttl.since < expiry && (kind != Type::Plain || created < ttl.time);
+            let applies = !is_written_later && !was_expired && (ttl.live.contains(&generation) || overlaps);
             expiry = if applies { ttl.expiry } else { expiry };
             applies
         });
         (expiry, ttls)
     }
 
-    fn expiry(&self, generation: Generation) -> u64 {
-        self.ttls(generation).0
+    /// No addition expires before what it was added to.
+    fn expiry(&self, cohort: Cohort) -> u64 {
+        let earlier =
+            self.cohorts().into_iter().filter(|one| generation_of(*one) == generation_of(cohort) && *one < cohort);
+        earlier.map(|one| self.ttls(one).0).fold(self.ttls(cohort).0, u64::max)
     }
 
-    pub(super) fn expired(&self, now: u64) -> Vec<Generation> {
-        self.generations().into_iter().filter(|generation| self.expiry(*generation) <= now).collect()
+    pub(super) fn expired(&self, now: u64) -> Vec<Cohort> {
+        self.cohorts().into_iter().filter(|cohort| self.expiry(*cohort) <= now).collect()
     }
 
-    /// Merges some generations into one value.
-    fn show(&self, kind: Type, generations: Vec<Generation>) -> Option<Shown> {
-        let data = || self.data().filter(|(_, data)| generations.contains(&data.generation));
+    /// Returns the generations with expired data, each with the time before which that was written.
+    fn expired_until(&self, now: u64) -> Vec<(Generation, u64)> {
+        let expired = self.expired(now);
+        let until = |cohort: &Cohort| {
+            let next_cut = self.cuts().filter(|cut| *cut > cohort.2).min().unwrap_or(NEVER);
+            let is_live = |one: &Cohort| generation_of(*one) == generation_of(*cohort) && !expired.contains(one);
+            let first_live = self.cohorts().into_iter().find(is_live).map_or(NEVER, |one| one.2);
+            (generation_of(*cohort), next_cut.max(self.expiry(*cohort)).min(first_live))
+        };
+        expired.iter().map(until).collect::<BTreeMap<_, _>>().into_iter().collect()
+    }
+
+    /// Returns the highest number of increments in one run.
+    pub(super) fn longest_run(&self) -> usize {
+        let runs = || self.items.iter().filter_map(Item::run);
+        runs().map(|run| runs().filter(|other| *other == run).count()).max().unwrap_or(0)
+    }
+
+    /// Merges some cohorts into one value.
+    fn show(&self, kind: Type, cohorts: Vec<Cohort>) -> Option<Shown> {
+        let data = || self.data().filter(|(_, data)| cohorts.contains(&self.cohort(data)));
         let (time, _) = data().last()?;
         let join = |text: fn((char, i64)) -> String| {
             let newest: BTreeMap<char, i64> = data().map(|(_, data)| (data.name, data.number)).collect();
@@ -176,16 +234,16 @@ impl Replica {
             Type::Set => format!("[{}]", join(|(name, _)| format!("\"{name}\""))),
             Type::Map => format!("{{{}}}", join(|(name, number)| format!("\"{name}\":{number}"))),
         };
-        let expiry = generations.iter().map(|generation| self.expiry(*generation)).max()?;
-        Some(Shown { kind, text, expiry, time, generations })
+        let expiry = cohorts.iter().map(|cohort| self.expiry(*cohort)).max()?;
+        Some(Shown { kind, text, expiry, time, cohorts })
     }
 
     /// Returns the values that a read shows, newest first.
     pub(super) fn read(&self, now: u64, strategy: Strategy) -> Vec<Shown> {
-        let (all, is_lww) = (self.generations(), strategy == Strategy::LastWriterWins);
-        let of_type = |kind| all.iter().copied().filter(move |generation| generation.0 == kind);
+        let (all, is_lww) = (self.cohorts(), strategy == Strategy::LastWriterWins);
+        let of_type = |kind| all.iter().copied().filter(move |cohort| cohort.0 == kind);
         let deleted = self.tombstones().map(|(time, of)| if is_lww { time } else { of }).max().unwrap_or(0);
-        let mut plain: Vec<Generation> = of_type(Type::Plain).filter(|(_, time)| *time > deleted).rev().collect();
+        let mut plain: Vec<Cohort> = of_type(Type::Plain).filter(|(_, time, _)| *time > deleted).rev().collect();
         plain.truncate(if is_lww { 1 } else { usize::MAX });
         let mut shown = Vec::new();
         for kind in [Type::Counter, Type::Set, Type::Map] {
@@ -214,14 +272,15 @@ impl Replica {
         let has_history =
             expired.is_empty() || self.items.iter().all(is_plain) && !self.removed.iter().any(is_increment);
         let shown = self.items.iter().filter(|item| match item {
-            Item::Data(_, data) => !expired.contains(&data.generation),
+            Item::Data(_, data) => !expired.contains(&self.cohort(data)),
             Item::Tombstone(..) => true,
             Item::Ttl(..) => has_history,
         });
         let runs: Vec<Run> = shown.clone().filter_map(Item::run).collect();
         let removed =
             self.removed.iter().filter(|item| has_history || item.run().is_some_and(|run| runs.contains(&run)));
-        Context(shown.chain(removed).cloned().collect())
+        let earlier = self.items.iter().filter(|item| item.run().is_some_and(|run| runs.contains(&run)));
+        Context(shown.chain(removed).chain(earlier).cloned().collect())
     }
 
     /// Returns the newest run of an incarnation that has no increments left in another generation.
@@ -230,23 +289,34 @@ impl Replica {
         self.items.union(&self.removed).filter_map(Item::run).filter(|run| run.0 == incarnation && is_open(run)).max()
     }
 
-    /// Removes the TTLs that `may_go`, except those that applied to what is left and is not `renewed`.
+    /// Returns the cohorts of an earlier state that still have data.
+    fn left_of(&self, before: &Self) -> BTreeSet<Cohort> {
+        self.data()
+            .filter(|(time, data)| before.items.contains(&Item::Data(*time, *data)))
+            .map(|(_, data)| before.cohort(&data))
+            .collect()
+    }
+
+    /// Removes the TTLs that `may_go`, except those that applied to the cohorts of `before` that are `kept`.
     fn remove_ttls(
         &mut self,
         before: &Self,
         now: u64,
         writer: Incarnation,
-        renewed: &[Generation],
+        kept: &BTreeSet<Cohort>,
         may_go: impl Fn(&Item) -> bool,
     ) {
         let mut needed = Vec::new();
-        for &generation in before.generations().intersection(&self.generations()).filter(|one| !renewed.contains(one)) {
-            let (expiry, mut ttls) = before.ttls(generation);
+        for &cohort in before.cohorts().intersection(kept) {
+            let generation = generation_of(cohort);
+            let expiry = before.expiry(cohort);
+            let (_, mut ttls) = before.ttls(cohort);
             ttls.reverse();
             ttls.truncate(if expiry > now { usize::MAX } else { 1 });
             if ttls.iter().any(|(_, item)| !self.items.contains(item)) {
-                let (writer, live, expired) = (Some(writer), Vec::from([generation]), Vec::new());
-                let copy = Ttl { is_change: true, writer, since: NEVER, live, expired, ..ttls[0].0 };
+                let (writer, live, expired) =
+                    (Some(writer), Vec::from([generation]), Vec::from([(generation, cohort.2)]));
+                let copy = Ttl { is_change: true, expiry, writer, since: NEVER, live, expired, ..ttls[0].0 };
                 self.items.insert(Item::Ttl(now, copy));
             }
             needed.extend(ttls.into_iter().map(|(_, item)| item));
@@ -270,8 +340,8 @@ impl Replica {
             |item: &Item| strategy == Strategy::LastWriterWins || context.is_none_or(|read| read.0.contains(item));
         self.removed.extend(context.into_iter().flat_map(|read| read.0.difference(&before.items)).cloned());
         self.remove(|item| covers(item) && !matches!(item, Item::Ttl(..)));
-        self.remove_ttls(&before, now, incarnation, &[], |item| value.is_some() || covers(item));
-        let has_counter = self.generations().iter().any(|one| one.0 == Type::Counter);
+        self.remove_ttls(&before, now, incarnation, &self.left_of(&before), |item| value.is_some() || covers(item));
+        let has_counter = self.cohorts().iter().any(|one| one.0 == Type::Counter);
         let deleted =
             before.items.iter().filter(|item| strategy == Strategy::Redis && covers(item)).map(|item| match item {
                 Item::Data(_, data) if data.generation.0 == Type::Counter && has_counter => 0,
@@ -279,9 +349,10 @@ impl Replica {
                 Item::Ttl(..) => 0,
             });
         self.items.insert(match value {
-            Some((number, expiry)) => {
-                Item::Data(now, Data { generation: (Type::Plain, now), run: None, name: ' ', number, expiry })
-            }
+            Some((number, expiry)) => Item::Data(
+                now,
+                Data { generation: (Type::Plain, now), written: now, run: None, name: ' ', number, expiry },
+            ),
             None => Item::Tombstone(now, deleted.max().unwrap_or(0)),
         });
     }
@@ -303,13 +374,13 @@ impl Replica {
         expiry: Option<u64>,
     ) -> bool {
         let (before, expired, shown) = (self.clone(), self.expired(now), self.read(now, strategy).into_iter().next());
-        let (found, newest, shown) =
-            shown.map_or((None, 0, Vec::new()), |one| (Some(one.kind), one.time, one.generations));
+        let (found, newest, shown) = shown.map_or((None, 0, Vec::new()), |one| (Some(one.kind), one.time, one.cohorts));
+        let mut target = None;
         match (edit, found) {
             (Edit::Keep, None) => return true,
             (Edit::Keep, _) => {}
             (Edit::Remove(name), None | Some(Type::Set | Type::Map)) => {
-                self.remove_data(|data| data.name == name && shown.contains(&data.generation));
+                self.remove_data(|data| data.name == name && shown.contains(&before.cohort(data)));
                 if *self == before {
                     return true;
                 }
@@ -318,39 +389,48 @@ impl Replica {
             (Edit::Add(kind, name), _)
                 if found.is_none_or(|own| own == kind || (own, kind) == (Type::Plain, Type::Counter)) =>
             {
-                let plain = self.generations().into_iter().rfind(|one| one.0 == Type::Plain);
-                if let (Strategy::Redis, Type::Counter, None, Some((_, time))) = (strategy, kind, found, plain) {
+                let plain = self.cohorts().into_iter().rfind(|one| one.0 == Type::Plain);
+                if let (Strategy::Redis, Type::Counter, None, Some((_, time, _))) = (strategy, kind, found, plain) {
                     self.hide_upto(now, time - 1);
                 }
-                let longest = shown.iter().filter(|one| one.0 == kind).max_by_key(|one| (self.expiry(**one), one.1));
-                let generation = longest.copied().unwrap_or((kind, now));
-                self.remove_data(|data| kind != Type::Counter && data.name == name && shown.contains(&data.generation));
+                let longest =
+                    shown.iter().filter(|one| one.0 == kind).max_by_key(|one| (self.expiry(**one), one.2, one.1));
+                let cohort = longest.copied().unwrap_or((kind, now, now));
+                let generation = generation_of(cohort);
+                target = Some(cohort);
+                self.remove_data(|data| {
+                    kind != Type::Counter && data.name == name && shown.contains(&before.cohort(data))
+                });
                 let run = (kind == Type::Counter)
                     .then(|| self.open_run(incarnation, generation).unwrap_or((incarnation, now)));
-                self.items.insert(Item::Data(now, Data { generation, run, name, number, expiry: NEVER }));
+                self.items.insert(Item::Data(now, Data { generation, written: now, run, name, number, expiry: NEVER }));
             }
             _ => return false,
         }
-        let plain = self.generations().into_iter().filter(|one| one.0 == Type::Plain).map(|(_, time)| time);
+        let plain = self.cohorts().into_iter().filter(|one| one.0 == Type::Plain).map(|(_, time, _)| time);
         let winner =
             plain.chain(self.tombstones().map(|(time, _)| time)).max().filter(|_| strategy == Strategy::LastWriterWins);
         self.remove(|item| matches!(item, Item::Tombstone(time, 0) if *time < now && Some(*time) != winner));
-        let is_hidden = |one: &Generation| one.1 < now && !shown.contains(one) && !expired.contains(one);
-        self.remove_data(|data| strategy != Strategy::Siblings && is_hidden(&data.generation));
-        let live: Vec<_> =
-            self.generations().into_iter().filter(|one| expiry.is_some() && !expired.contains(one)).collect();
-        self.remove_ttls(&before, now, incarnation, &live, |_| true);
-        let (ttl, writer) = (expiry.zip(live.iter().map(|(_, created)| *created).min()), Some(incarnation));
-        self.items.extend(ttl.map(|(expiry, since)| {
-            Item::Ttl(now, Ttl { time: now, expiry, is_change: true, writer, since, live, expired })
-        }));
+        let is_hidden = |one: &Cohort| !shown.contains(one) && !expired.contains(one);
+        self.remove_data(|data| {
+            strategy != Strategy::Siblings && data.written < now && is_hidden(&before.cohort(data))
+        });
+        let left = self.left_of(&before).into_iter().chain(target);
+        let (renewed, kept): (BTreeSet<_>, _) = left.partition(|one| expiry.is_some() && !expired.contains(one));
+        self.remove_ttls(&before, now, incarnation, &kept, |_| true);
+        if let Some((expiry, since)) = expiry.zip(renewed.iter().map(|(.., from)| *from).min()) {
+            let live = renewed.into_iter().map(generation_of).collect();
+            let expired = before.expired_until(now);
+            let ttl = Ttl { time: now, expiry, is_change: true, writer: Some(incarnation), since, live, expired };
+            self.items.insert(Item::Ttl(now, ttl));
+        }
         true
     }
 
     /// Removes what all owners have confirmed to be expired by `confirmed`, after a write at `now`.
     pub(super) fn remove_expired(&mut self, now: u64, incarnation: Incarnation, confirmed: u64) {
         let (before, expired) = (self.clone(), self.expired(confirmed));
-        self.remove_data(|data| expired.contains(&data.generation));
-        self.remove_ttls(&before, now, incarnation, &[], |_| !expired.is_empty());
+        self.remove_data(|data| expired.contains(&before.cohort(data)));
+        self.remove_ttls(&before, now, incarnation, &self.left_of(&before), |_| !expired.is_empty());
     }
 }

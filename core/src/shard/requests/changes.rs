@@ -209,7 +209,7 @@ impl<S: Storage> Coordinator<'_, S> {
     }
 
     fn incremented(&self, increment: Increment, fresh: FreshDot, latest: Option<Latest>) -> Result<Counter, MintError> {
-        let (Increment { mut state, amount, created }, dot) = (increment, fresh.dot());
+        let (Increment { mut state, amount, created, dating }, dot) = (increment, fresh.dot());
         let usable = state.select(|generation| generation.is_none_or(|own| own == created));
         // A single node gets a new actor at each start, and no other store continues the runs of its former ones.
         let earlier =
@@ -222,7 +222,7 @@ impl<S: Storage> Coordinator<'_, S> {
             _ if state.runs() >= limits::COUNTER_RUNS_MAX => return Err(RequestError::CounterFull.into()),
             _ => dot,
         };
-        state.add(run, dot, amount, latest);
+        state.add(run, dot, amount, latest, dating);
         Ok(state)
     }
 

@@ -13,6 +13,7 @@ use super::mint::MintError;
 use super::quorum::{Requirements, RoundKind};
 use crate::causality::{SiblingSet, Timeline};
 use crate::change::{Resolution, Rules};
+use crate::cluster_version::ClusterVersion;
 use crate::limits;
 use crate::planted::planted;
 use crate::shard::task::Task;
@@ -43,7 +44,8 @@ impl<S: Storage> Coordinator<'_, S> {
         let confirmed = confirmed.max(in_all_regions).max(context.horizon_of(slice, [set]));
         let resolution = Resolution::of(&self.routing.config.strategies, &self.operation.request.key);
         let now = if has_scopes { set.caught_up(now) } else { now };
-        Rules { now, confirmed, resolution, has_scopes, bugs: context.bugs() }
+        let has_dates = self.routing.rings.layout().cluster_version() >= ClusterVersion::KEPT_WRITES;
+        Rules { now, confirmed, resolution, has_scopes, has_dates, bugs: context.bugs() }
     }
 
     fn has_several_regions(&self) -> bool {
@@ -57,7 +59,7 @@ impl<S: Storage> Coordinator<'_, S> {
     /// Interrupts the write for a read of all owners if that would allow it to remove expired data.
     pub(super) fn confirm_expired(&self, set: &SiblingSet, rules: &Rules) -> Result<(), MintError> {
         let passed = self.passed_everywhere();
-        if Timeline::of(set).generation_states().any(|state| !state.is_live(passed) && state.is_live(rules.confirmed)) {
+        if Timeline::of(set).cohorts().any(|state| !state.is_live(passed) && state.is_live(rules.confirmed)) {
             if self.has_several_regions() {
                 return self.request_background_read();
             }

@@ -4,7 +4,7 @@ use alloc::string::String;
 use alloc::vec::Vec;
 
 use super::{Context, rows};
-use crate::causality::{self, ClientContext, CrdtType, GenerationState, SiblingSet, Timeline, VersionVector};
+use crate::causality::{self, ClientContext, CohortState, CrdtType, SiblingSet, Timeline, VersionVector};
 use crate::cluster_version::ClusterVersion;
 use crate::config::Strategy;
 use crate::hash::{Position, Slice};
@@ -250,7 +250,7 @@ impl<S: Storage> Context<S> {
         key: &Key,
         set: &SiblingSet,
         now: WallTime,
-        is_shown: impl Fn(&GenerationState, &Timeline) -> bool,
+        is_shown: impl Fn(&CohortState, &Timeline) -> bool,
     ) -> String {
         let timeline = Timeline::of(set);
         let (seen, counter) = set.coverage(&timeline, |state| is_shown(state, &timeline), self.has_scopes());
@@ -272,7 +272,7 @@ impl<S: Storage> Context<S> {
     pub(in crate::shard) fn resolve(&self, key: &Key, set: SiblingSet, now: WallTime) -> (SiblingSet, String) {
         let now = if set.has_parts() { set.caught_up(now) } else { now };
         // Earlier releases remove an expired sibling only if a context covers it.
-        let is_shown = |state: &GenerationState, _: &Timeline| state.is_live(now) || !self.has_scopes();
+        let is_shown = |state: &CohortState, _: &Timeline| state.is_live(now) || !self.has_scopes();
         let context = (!set.is_plain_and_live(now)).then(|| self.encode_visible_context(key, &set, now, is_shown));
         let set = self.resolve_values(key, set, now);
         let context = context.unwrap_or_else(|| self.encode_context(key, &set, set.context()));
@@ -290,7 +290,7 @@ impl<S: Storage> Context<S> {
         let newest = resolved.values().first().copied();
         let crdt = newest.and_then(|(dot, version)| Some((dot, CrdtType::of(&version.value.value()?.content_type)?)));
         let view = (now, self.routing().config.strategies.of(key) == Strategy::Lww);
-        let is_shown = |state: &GenerationState, timeline: &Timeline| {
+        let is_shown = |state: &CohortState, timeline: &Timeline| {
             crdt.is_some_and(|(dot, kind)| set.is_part_of(state, (dot, Some(kind)), timeline, view))
         };
         (resolved, self.encode_visible_context(key, set, now, is_shown))

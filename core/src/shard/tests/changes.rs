@@ -2,6 +2,7 @@
 //! restarts.
 
 use alloc::collections::BTreeSet;
+use alloc::format;
 
 use super::*;
 use crate::change::{Change, Changed, CrdtType, Edit, Expiry, Text};
@@ -101,6 +102,66 @@ fn concurrent_changes_merge() {
             assert_eq!(cluster.conflicts, [], "{script}");
         }
     }
+}
+
+#[test]
+fn a_ttl_removes_nothing_that_was_written_after_its_expiry() {
+    let set = "b: insert old; isolate b; a: expire 2; b: insert early; wait 5; b: insert late";
+    let counter = "b: add 40; isolate b; a: expire 2; b: add 2; wait 5; b: add 1";
+    let busy = "b: add 1; wait 1; ".repeat(30);
+    for (script, expected) in [
+        (format!("{set}; heal; wait 100"), r#"["late"]"#),
+        (format!("{set}; b: insert old; heal"), r#"["late","old"]"#),
+        ("a: set x 1; a: set y 1; isolate b; a: expire 2; wait 5; b: set x 2; heal".into(), r#"{"x":2}"#),
+        (format!("{counter}; heal; wait 100"), "1"),
+        // A put's own TTL, on a concurrent counter.
+        ("b: add 40; isolate b; a: put 100 ttl 2; b: add 2; wait 5; b: add 1; heal".into(), "1"),
+        // A run forgets most of its times, but what the TTL has seen still expires.
+        (format!("b: add 4000; isolate b; a: expire 1; wait 2; {busy}heal"), "30"),
+        // Later changes remove the expired data, and leave the rest.
+        (format!("{set}; heal; a: get; wait 5; a: insert next; wait 5; b: insert last"), r#"["last","late","next"]"#),
+        (format!("{counter}; heal; a: get; wait 5; {busy}a: add 100"), "131"),
+        // A later TTL applies to the survivor, and revives nothing.
+        (format!("{set}; heal; a: get; wait 1; a: expire 20; wait 15"), r#"["late"]"#),
+        (format!("{set}; heal; a: get; wait 1; a: expire 20; wait 5; a: insert next; wait 16"), ""),
+        (format!("{counter}; heal; a: get; wait 1; a: expire 20; wait 15"), "1"),
+        (format!("{counter}; heal; a: get; wait 1; a: expire 20; wait 5; a: add 1; wait 16"), ""),
+        (format!("{counter}; heal; a: get; wait 1; a: persist; wait 100"), "1"),
+        // If the TTL was extended in time, the addition was not late.
+        ("b: add 40; isolate b; a: expire 2; a: expire 20; wait 5; b: add 1; heal".into(), "41"),
+        ("b: add 40; isolate b; a: expire 2; a: expire 20; wait 5; b: add 1; heal; wait 15".into(), ""),
+    ] {
+        for (key, strategy) in [("k", Strategy::Siblings), ("k", Strategy::Lww), ("redis/0/k", Strategy::Siblings)] {
+            let (mut cluster, _) = with_strategy(&THREE, strategy);
+            let key = Key::new(key).expect("a key");
+            assert_eq!(run(&mut cluster, &key, &script), expected, "{script} on {key:?} under {strategy:?}");
+        }
+    }
+}
+
+#[test]
+fn a_clock_that_is_ahead_lets_nothing_escape_a_ttl_that_has_seen_it_or_that_it_has_seen() {
+    for script in [
+        // The timestamps of `a` follow the clock of `b`.
+        "b: insert x; a: expire 5; a: insert y; wait 6",
+        "b: add 1; a: expire 5; a: add 1; wait 6",
+        "a: insert x; b: insert y; a: expire 5; wait 6",
+        "a: add 1; b: add 1; a: expire 5; wait 6",
+    ] {
+        let (mut cluster, key) = start(&THREE);
+        cluster.step("b", Input::Wall(WallTime(1_030_000).into()));
+        assert_eq!(run(&mut cluster, &key, &format!("wait 70; {script}; wait 60")), "", "{script}");
+    }
+}
+
+#[test]
+fn a_ttl_whose_timestamp_is_ahead_spares_a_later_put() {
+    let mut config = Config::default();
+    config.cluster.replication = crate::config::Replication::new(3, 1, 2).expect("valid quorums");
+    let (mut cluster, key) = start_with(&THREE, config);
+    cluster.step("c", Input::Wall(WallTime(1_030_000).into()));
+    let script = "wait 70; a: put 1; isolate b; c: put 2; a: expire 2; wait 5; b: put 3; heal; wait 60";
+    assert_eq!(run(&mut cluster, &key, script), "3");
 }
 
 #[test]

@@ -63,6 +63,8 @@ pub(super) struct Acknowledgement {
     pub(super) region: Option<RegionId>,
     /// A time before it got its dot, which an earlier attempt may have minted.
     pub(super) written_after: Time,
+    /// True if the cluster version lets it record its time.
+    pub(super) is_dated: bool,
     pub(super) at: Time,
 }
 

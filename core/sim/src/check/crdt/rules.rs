@@ -208,10 +208,20 @@ impl<'a> History<'a> {
         removers.filter(|_| matches!(item, Item::Increment(_))).filter_map(by_all_attempts).max().unwrap_or(0)
     }
 
+    /// Returns true if `write` was certainly written after the expiry time that `ttl` has set, whether or not it has
+    /// seen that TTL.
+    fn is_after_expiry(&self, write: &Write, ttl: &Write) -> bool {
+        let times = ttl.latest_expiry().zip(write.acknowledgement.as_ref());
+        times.is_some_and(|(expiry, own)| own.is_dated && expiry + self.skew() <= own.written_after)
+    }
+
     /// Returns true if the TTL that `ttl` has set may apply to an item of `write`.
     fn may_apply(&self, ttl: &Write, write: &Write, item: &Item) -> bool {
         if ptr::eq(ttl, write) || self.are_dots_ambiguous(write, ttl) {
             return true;
+        }
+        if self.is_after_expiry(write, ttl) {
+            return false;
         }
         if write.is_put() {
             return !ttl.is_put() && !self.is_newer(write, ttl);

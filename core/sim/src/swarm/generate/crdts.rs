@@ -147,6 +147,25 @@ impl Draw {
             }
         }
         self.race_features();
+        self.miss_a_ttl();
+    }
+
+    /// An isolated owner misses a TTL, and accepts additions before and after its expiry time.
+    fn miss_a_ttl(&mut self) {
+        let rng = &mut Rng::labelled(self.setting.seed, "missed ttl");
+        if !rng.chance(300_000) {
+            return;
+        }
+        let at = self.any_time(rng);
+        let mut nodes = self.nodes.clone();
+        rng.shuffle(&mut nodes);
+        let mut requests = Requests::new("missed-ttl", None, Position(rng.u64()).slice(), rng);
+        self.send(at, &nodes[0], requests.add(rng), RequestOptions::default());
+        self.isolate_first(&nodes, at + ms(500), at + ms(5_000));
+        self.change_ttl(at + ms(600), &nodes[1], &requests, Some(1));
+        for after in [700, 4_500] {
+            self.send(at + ms(after), &nodes[0], requests.add(rng), quorum(1));
+        }
     }
 
     /// Draws one race in which a CRDT meets a changed TTL, a context or a full disk.
