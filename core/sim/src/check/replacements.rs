@@ -65,9 +65,8 @@ pub(crate) struct Replacements(BTreeMap<Key, Writes>);
 
 /// Returns true if every running node has a cluster version that rejects late writes.
 pub(super) fn rejects_late_writes(cluster: &Cluster) -> bool {
-    LATE && cluster.hosts().filter_map(Host::control).all(|node| node.cluster_version() >= ClusterVersion::KEPT_WRITES)
+    cluster.hosts().filter_map(Host::control).all(|node| node.cluster_version() >= ClusterVersion::KEPT_WRITES)
 }
-const LATE: bool = false;
 
 impl Sent {
     /// Returns true if a write was sent after this attempt's client had stopped waiting.

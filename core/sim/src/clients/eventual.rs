@@ -9,6 +9,7 @@ use alloc::vec::Vec;
 
 use quorate_core::causality::decode_unverified;
 use quorate_core::event::{Event, EventId, OperationKind};
+use quorate_core::hash::{Position, Slice};
 use quorate_core::id::{Key, NodeId, Token};
 use quorate_core::request::{Quorum, Success};
 use quorate_core::shard::{Operation, Reply, Request};
@@ -111,6 +112,8 @@ impl Clock {
 pub(crate) struct Clients {
     next: u64,
     open: SortedMap<Token, Attempt>,
+    /// The attempts whose clients have given up, and to which their node has yet to respond.
+    abandoned: SortedMap<Token, Attempt>,
     /// The last context that each client received, by key and client.
     contexts: BTreeMap<Key, BTreeMap<String, String>>,
     /// The last attempt that succeeded.
@@ -252,6 +255,28 @@ impl Clients {
             operation.note_crdt(&success.set);
         }
         Some(open)
+    }
+
+    /// Records that a client gives up on an attempt, and returns its host. Returns `None` if the node has responded.
+    pub(crate) fn abandon(&mut self, token: Token) -> Option<HostIndex> {
+        let open = self.open.get(&token).filter(|open| !open.replied)?;
+        self.abandoned.insert(token, open.clone());
+        Some(open.host)
+    }
+
+    /// Forgets an attempt that its client has given up. Returns false if there is none.
+    pub(crate) fn forget_abandoned(&mut self, token: Token) -> bool {
+        self.abandoned.remove(&token).is_some()
+    }
+
+    /// Returns the writes at a host that their clients have given up, or all of them, each with its slice.
+    pub(crate) fn abandoned_writes(&self, host: HostIndex, includes_awaited: bool) -> Vec<(Token, Slice)> {
+        let mut attempts: Vec<(&Token, &Attempt)> = self.abandoned.iter().collect();
+        if includes_awaited {
+            attempts.extend(self.open.iter());
+        }
+        attempts.retain(|(_, attempt)| attempt.host == host && attempt.call.kind() != OperationKind::Get);
+        attempts.into_iter().map(|(token, attempt)| (*token, Position::of(attempt.call.key()).slice())).collect()
     }
 
     /// Fails an attempt because its node went down, or was already down.

@@ -4,7 +4,7 @@ use alloc::boxed::Box;
 use alloc::sync::Arc;
 use core::time::Duration;
 
-use quorate_core::event::LossReason;
+use quorate_core::event::{LossReason, OperationKind};
 use quorate_core::time::Time;
 use quorate_core::view::ProcessState;
 
@@ -19,6 +19,8 @@ const WAITING_MAX: usize = 10_000;
 const WAKES_AT_ONCE_MAX: u32 = 100_000;
 /// The interval of the periodic checks on all nodes.
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
+/// After a longer pause, a server cannot tell whose clients still wait, and takes all writes as abandoned.
+const NOTICED_PAUSE: Duration = Duration::from_millis(250);
 
 impl World {
     /// Returns the time of the next event.
@@ -63,6 +65,7 @@ impl World {
             Item::Listed(reply) => self.page_arrives(&reply),
             Item::Follow(consumer) => self.follow(consumer),
             Item::Retry(request, tries) => self.retry_on_next_node(request, tries),
+            Item::GiveUp(token) => self.give_up(token),
             Item::WorkloadDriver(number) => self.send_workload_request(number),
             Item::End { host, boot } => {
                 if self.cluster.runs(host, boot) {
@@ -145,8 +148,16 @@ impl World {
     /// Resumes a paused process and delivers its queued inputs.
     pub(super) fn resume_process(&mut self, host: HostIndex) {
         self.cluster.hosts[host].paused = false;
-        for item in self.waiting.remove(&host).unwrap_or_default() {
-            self.take(item);
+        let waiting = self.waiting.remove(&host).unwrap_or_default();
+        let is_noticed = self.cluster.now.since(self.cluster.hosts[host].paused_at) > NOTICED_PAUSE;
+        self.report_abandoned_writes(host, is_noticed);
+        for item in waiting {
+            match item {
+                Item::Request(request) if is_noticed && request.call.kind() != OperationKind::Get => {
+                    self.reject_after_pause(&request);
+                }
+                item => self.take(item),
+            }
         }
     }
 

@@ -135,6 +135,7 @@ impl World {
             }
             Action::Pause { .. } if running && !paused => {
                 self.cluster.hosts[host].paused = true;
+                self.cluster.hosts[host].paused_at = self.cluster.now;
                 self.checker.note(Fault::Pause);
                 self.own_event(host, None, EventKind::Paused { paused: true });
             }

@@ -223,6 +223,7 @@ impl World {
             Item::StrongResponse(response) => self.strong_message_view(response.token, at, Some(response.sent_at)),
             Item::Late(item) => self.message_view(at, item),
             Item::Retry(..)
+            | Item::GiveUp(_)
             | Item::WorkloadDriver(_)
             | Item::List(_)
             | Item::Listed(_)

@@ -5,7 +5,7 @@ use alloc::sync::Arc;
 use alloc::vec::Vec;
 
 use quorate_core::event::{EventId, LossReason, MessageKind};
-use quorate_core::id::Key;
+use quorate_core::id::{Key, Token};
 use quorate_core::storage::Seq;
 use quorate_core::time::Time;
 use quorate_core::transaction::Evaluated;
@@ -28,6 +28,8 @@ pub(super) enum Item {
     WorkloadDriver(u64),
     /// A client retries on the next node.
     Retry(Arc<ClientCall>, usize),
+    /// A client stops waiting for the response to an attempt, if it still does.
+    GiveUp(Token),
     /// A request for strong keys arrives at a node.
     Strong(Arc<StrongArrival>),
     /// A reply about strong keys arrives at a client.

@@ -59,15 +59,47 @@ impl World {
         }
         let at = self.cluster.now + self.cluster.network.client_latency();
         let request = ClientRequest { call, host, token, request, sent_at: self.cluster.now };
+        if let Some(wait) = request.call.options.gives_up_after {
+            self.put(self.cluster.now + wait, Item::GiveUp(token));
+        }
         self.put(at, Item::Request(Arc::new(request)));
         token
+    }
+
+    /// Closes the connection of an attempt that has no response yet.
+    pub(super) fn give_up(&mut self, token: Token) {
+        let Some(host) = self.clients.abandon(token) else { return };
+        self.fail(token, "the client stopped waiting: a write may still take effect");
+        if !self.cluster.hosts[host].paused {
+            self.report_abandoned_writes(host, false);
+        }
+    }
+
+    /// Reports to a process the writes whose clients have given up, or all of its writes if it must assume that.
+    pub(super) fn report_abandoned_writes(&mut self, host: HostIndex, assumes_all: bool) {
+        for (token, slice) in self.clients.abandoned_writes(host, assumes_all) {
+            if self.cluster.hosts[host].is_running() {
+                let outputs = self.cluster.hosts[host].abandon(self.cluster.now, token, slice);
+                self.execute_outputs(host, outputs);
+            }
+        }
+    }
+
+    /// Rejects a write that has waited in the socket of a paused process.
+    pub(super) fn reject_after_pause(&mut self, request: &ClientRequest) {
+        if self.clients.open(request.token).is_some() {
+            self.reply(request.host, request.token, Box::new(Err(RequestError::Abandoned)));
+        } else {
+            self.clients.forget_abandoned(request.token);
+        }
     }
 
     pub(super) fn request_arrives(&mut self, arrived: &ClientRequest) {
         self.hasher.bytes(arrived.call.client.as_bytes());
         let ClientRequest { host, token, .. } = *arrived;
         if self.clients.open(token).is_none() {
-            // The process that it was sent to has exited meanwhile, which closed its connections.
+            // The connection is closed: the client has given up, or the process has exited meanwhile.
+            self.clients.forget_abandoned(token);
             return;
         }
         if !self.cluster.hosts[host].is_running() {
@@ -121,6 +153,9 @@ impl World {
     }
 
     pub(super) fn reply(&mut self, host: HostIndex, token: Token, reply: Box<Reply>) {
+        if self.clients.forget_abandoned(token) {
+            return;
+        }
         let call = self.clients.open(token).map(|open| open.call.clone());
         if self.clients.reply(token) {
             let detail = alloc::format!("{} responded to request {} twice", self.cluster.hosts[host].node, token.0);

@@ -15,9 +15,11 @@ use crate::{Action, ClientOperation, RequestOptions};
 const RUNS_WITH_OPTIONS_PER_MILLION: u32 = 600_000;
 /// Runs in which a client writes one key many times, per million.
 const RUNS_WITH_REWRITES_PER_MILLION: u32 = 500_000;
+/// The guarantee for late writes requires that a client has waited this long before it gives up.
+const LEAST_PATIENCE: Duration = Duration::from_millis(250);
 
 impl Draw {
-    /// Gives some of the requests so far `r` or `w`, `pr` or `pw`, and a timeout.
+    /// Gives some of the requests so far `r` or `w`, `pr` or `pw`, a timeout, and a client that gives up.
     pub(super) fn choose_options(&mut self) {
         let mut rng = Rng::labelled(self.setting.seed, "options");
         if !self.scale.all_kinds && !rng.chance(RUNS_WITH_OPTIONS_PER_MILLION) {
@@ -36,6 +38,9 @@ impl Draw {
             if rng.chance(100_000) {
                 options.timeout = Some(short_wait(&mut rng));
             }
+            if rng.chance(200_000) {
+                options.gives_up_after = Some(LEAST_PATIENCE + short_wait(&mut rng));
+            }
         }
     }
 
@@ -48,11 +53,12 @@ impl Draw {
         let key = Key::new(&format!("own-{}", rng.below(1_000))).expect("a valid key");
         let begin = self.moment(&mut rng);
         let interval = Duration::from_millis(rng.between(30, 120));
+        let gives_up_after = rng.chance(500_000).then(|| LEAST_PATIENCE + short_wait(&mut rng));
         let mut at = begin;
         for number in 0..rng.between(80, 160) {
             let node = rng.pick(&self.nodes).expect("a cluster has nodes").clone();
             let operation = ClientOperation::Put { key: key.clone(), value: format!("{number}"), informed: false };
-            let options = RequestOptions::default();
+            let options = RequestOptions { gives_up_after, ..RequestOptions::default() };
             self.at(at, Action::Client { client: "writer".into(), node, operation, options });
             at = at + interval;
         }

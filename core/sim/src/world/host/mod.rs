@@ -128,6 +128,8 @@ pub(crate) struct Host {
     pub(crate) since: Time,
     /// True if the process is paused.
     pub(crate) paused: bool,
+    /// The start of the latest pause.
+    pub(crate) paused_at: Time,
     /// The delay of the process's inputs.
     pub(crate) slow_by: Duration,
     /// The delay of the control plane's inputs, if that is longer.
@@ -210,6 +212,7 @@ impl Host {
             raft_settings: super::raft_settings::draw(setting.seed, stream("raft settings")),
             since: Time::ZERO,
             paused: false,
+            paused_at: Time::ZERO,
             slow_by: Duration::ZERO,
             slow_control_by: Duration::ZERO,
             left: false,
@@ -470,6 +473,11 @@ impl Host {
             Message::Strong(_) => ProcessInput::Strong(strong::Input::Message { from, envelope }),
         };
         self.run(now, input)
+    }
+
+    /// Reports that the client of a write to this slice has given up.
+    pub(crate) fn abandon(&mut self, now: Time, token: Token, slice: Slice) -> Vec<HostOutput> {
+        self.run(now, ProcessInput::Shard(u32::from(slice.number()) % SHARDS, shard::Input::Abandoned { token }))
     }
 
     pub(crate) fn request(&mut self, now: Time, token: Token, request: Request) -> Vec<HostOutput> {
