@@ -40,7 +40,7 @@ const REGION_BUGS: [&str; 6] = [
 /// It needs a longer partition than the short runs of `--crdt` have.
 const REGION_GC_BUG: &str = "collect_in_one_region";
 /// Layout bugs, searched for in the swarm that changes the layout about once a second.
-const LAYOUT_BUGS: [&str; 4] = ["drop_early", "two_contents", "vote_after_loss", "fence_late"];
+const LAYOUT_BUGS: [&str; 5] = ["apply_late_write", "drop_early", "two_contents", "vote_after_loss", "fence_late"];
 /// Bugs that appear only when nodes are permanently lost.
 const LOST_NODE_BUGS: [&str; 6] = [
     "distrust_own_store",

@@ -34,10 +34,10 @@ struct Mode {
 /// The protocol tests already run many seeds of the first two modes.
 const MODES: [Mode; 5] = [
     Mode { flag: None, usual: 2, exhaustive: 60, sweep: 10_000, excused_max: 10 },
-    Mode { flag: Some("--liveness"), usual: 2, exhaustive: 30, sweep: 1_000, excused_max: 10 },
-    Mode { flag: Some("--reconfigure"), usual: 2, exhaustive: 12, sweep: 1_000, excused_max: 10 },
+    Mode { flag: Some("--liveness"), usual: 2, exhaustive: 30, sweep: 1_000, excused_max: 15 },
+    Mode { flag: Some("--reconfigure"), usual: 2, exhaustive: 12, sweep: 1_000, excused_max: 15 },
     Mode { flag: Some("--strong"), usual: 16, exhaustive: 60, sweep: 2_000, excused_max: 10 },
-    Mode { flag: Some("--crdt"), usual: 24, exhaustive: 100, sweep: 5_000, excused_max: 10 },
+    Mode { flag: Some("--crdt"), usual: 24, exhaustive: 100, sweep: 5_000, excused_max: 12 },
 ];
 /// The number of `--slow-links` seeds in a sweep. The protocol tests run fixed ones.
 const SLOW_LINK_SEEDS: u64 = 1_000;

@@ -23,6 +23,10 @@ use crate::world::{Cluster, Host, HostIndex, true_wall};
 
 /// A clock this far from all others is detected even by a node that has a report from only one of them.
 const CLEARLY_OFF: Duration = Duration::from_secs(150);
+/// By the manual, a node whose clock is this far from the median judges expiry by the median.
+const FAR_OFF: Duration = Duration::from_secs(60);
+/// The time for which a node uses another member's report of its clock.
+const REPORT_VALID_FOR: Duration = Duration::from_secs(300);
 
 impl Checker {
     /// Records the offset of each clock from the true time.
@@ -102,10 +106,30 @@ impl Checker {
         self.growth.note_collected(key);
     }
 
+    /// Returns the offsets by which a node should have judged expiry since a time: those of its own clock, and that of
+    /// the true time if its own was far off.
+    fn expiry_clock_offsets(&self, cluster: &Cluster, host: HostIndex, since: Time) -> Vec<i64> {
+        let mut offsets: Vec<i64> = self.clocks.since(host, since, cluster.now).map(|(ahead_ms, _)| ahead_ms).collect();
+        if offsets.iter().any(|ahead_ms| are_far_apart(*ahead_ms, 0)) {
+            offsets.push(0);
+        }
+        offsets
+    }
+
+    /// Returns the recent offsets of the clocks that are far from a node's own. Any of them may be the median of the
+    /// members that it has reached.
+    fn far_clock_offsets(&self, cluster: &Cluster, host: HostIndex, since: Time) -> Vec<i64> {
+        let own = || self.clocks.since(host, since, cluster.now).map(|(ahead_ms, _)| ahead_ms);
+        let all = (0..cluster.hosts.len()).flat_map(|other| self.clocks.since(other, Time::ZERO, cluster.now));
+        let recent = all.filter(|(_, until)| *until + REPORT_VALID_FOR >= since).map(|(ahead_ms, _)| ahead_ms);
+        recent.filter(|other| own().any(|own| are_far_apart(own, *other))).collect()
+    }
+
     /// Checks that a read returns no expired value, and hides none before its expiry time, by its coordinator's clock.
     pub(super) fn check_expiry(&mut self, cluster: &Cluster, open: &Attempt, success: &Success) {
         let Some(coordinator) = cluster.index(&success.coordinator) else { return };
-        let offsets = || self.clocks.since(coordinator, open.began, cluster.now).map(|(ahead_ms, _)| ahead_ms);
+        let offsets = self.expiry_clock_offsets(cluster, coordinator, open.began);
+        let offsets = || offsets.iter().copied();
         let clock = |at, ahead_ms: Option<i64>| WallTime(true_wall(at).0.saturating_add_signed(ahead_ms.unwrap_or(0)));
         let began = clock(open.began, offsets().min()).before(RIGHT_WITHIN);
         let now = clock(cluster.now, offsets().max()).after(RIGHT_WITHIN);
@@ -136,12 +160,14 @@ impl Checker {
                 || ((ahead > 0 || is_writer_ahead) && !self.oracle.is_acknowledged(open.call.key(), dot))
                 || self.losses.is_beyond(open.call.key(), dot, has_passed)
         };
+        let far = || self.far_clock_offsets(cluster, coordinator, open.began).into_iter();
+        let is_live_by_median = |deadline| far().any(|ms| deadline > clock(open.began, Some(ms)).before(RIGHT_WITHIN));
         let mut found = Vec::new();
         for (dot, version) in success.set.live() {
             let Some(deadline) = self.oracle.deadline(open.call.key(), dot) else { continue };
             let (detail, is_skewed) = match &version.value {
                 Content::Value(_) | Content::Until(..) if deadline <= began => {
-                    ("is returned after its expiry time", has_jumped)
+                    ("is returned after its expiry time", has_jumped || is_live_by_median(deadline))
                 }
                 Content::Ended(_) if deadline > now => {
                     ("is hidden before its expiry time", has_jumped || is_passed(dot, deadline))
@@ -177,6 +203,10 @@ impl Checker {
             Some(format!("{} still stores the expired key {key:?}", cluster.host_name(host)))
         })
     }
+}
+
+fn are_far_apart(one_ms: i64, other_ms: i64) -> bool {
+    Duration::from_millis(one_ms.abs_diff(other_ms)) + RIGHT_WITHIN > FAR_OFF
 }
 
 /// Returns a wall-clock time that all owners have reached, considering only hosts of the initial cluster.
