@@ -17,6 +17,8 @@ use crate::time::{Time, WallTime};
 
 /// The most by which the grantor's clock may be ahead. Beyond that, its grants say nothing about their age.
 const SKEW_MAX: Duration = Duration::from_millis(20);
+/// The time for which a grantor's clock is distrusted after it was ahead. A delay as long as its lead would go unnoticed.
+const DISTRUST: Duration = Duration::from_secs(600);
 /// The time after which a request for a renewal is repeated.
 pub(crate) const RENEWAL_RETRY: Duration = Duration::from_millis(250);
 /// The time without a response after which a grantor counts as unreachable.
@@ -78,14 +80,6 @@ impl Lease {
         Self::new(Grantor::Local, now + WRITE_LEASE.min(timeout))
     }
 
-    /// Returns the lease of a forwarded request that has just arrived.
-    pub(crate) fn forwarded(grant: Option<Grant>, now: Time, wall: WallTime) -> Self {
-        let Some(Grant { node, request, until }) = grant else { return Self::new(Grantor::Nobody, now) };
-        let left = Duration::from_millis(until.map_or(0, |until| until.0.saturating_sub(wall.0)));
-        let until = if left <= WRITE_LEASE + SKEW_MAX { now + left.min(WRITE_LEASE) } else { now };
-        Self::new(Grantor::Node(node, request), until)
-    }
-
     /// Returns what to send with the write, whose id is `request` on this node, `me`.
     pub(crate) fn grant(&self, me: &NodeId, request: RequestId, now: Time, wall: WallTime) -> Option<Grant> {
         let (node, request) = match &self.grantor {
@@ -99,8 +93,8 @@ impl Lease {
         Some(Grant { node, request, until })
     }
 
-    /// Makes every holder ask for a renewal first. Until one has, the write has certainly not taken effect.
-    pub(crate) const fn withhold(&mut self) {
+    /// Ends the current term, so that the write needs a renewal: here, or on the node to which it is forwarded.
+    pub(crate) const fn expire(&mut self) {
         self.until = Time::ZERO;
     }
 
@@ -156,14 +150,28 @@ struct Link {
     unanswered: Option<(Time, Time)>,
 }
 
-/// Requests the renewals of one state machine.
+/// Accepts and renews the leases of one state machine.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Renewals {
     /// The grantors that are slow, or owe a response.
     links: SortedMap<NodeId, Link>,
+    /// The grantors whose clocks were ahead, and until when their grants are void.
+    distrusted: SortedMap<NodeId, Time>,
 }
 
 impl Renewals {
+    /// Returns the lease of a forwarded request that has just arrived.
+    pub(crate) fn accept(&mut self, grant: Option<Grant>, now: Time, wall: WallTime) -> Lease {
+        let Some(Grant { node, request, until }) = grant else { return Lease::new(Grantor::Nobody, now) };
+        let left = Duration::from_millis(until.map_or(0, |until| until.0.saturating_sub(wall.0)));
+        if left > WRITE_LEASE + SKEW_MAX {
+            self.distrusted.insert(node.clone(), now + DISTRUST);
+        }
+        self.distrusted.retain(|_, until| now < *until);
+        let until = if self.distrusted.contains_key(&node) { now } else { now + left.min(WRITE_LEASE) };
+        Lease::new(Grantor::Node(node, request), until)
+    }
+
     /// Returns the request that renews a lease, and its receiver, unless the lease needs none or one is in flight.
     pub(crate) fn request(&mut self, lease: &mut Lease, holder: RequestId, now: Time) -> Option<(NodeId, Renewal)> {
         let Grantor::Node(node, request) = &lease.grantor else { return None };
@@ -212,7 +220,7 @@ mod tests {
     /// Returns the lease of a write that was received at noon, and arrives when the holder's clock is at `wall`.
     fn arrived(timeout: Duration, wall: u64) -> Lease {
         let grant = Lease::local(Time::ZERO, timeout).grant(&grantor(), RequestId(7), Time::ZERO, WallTime(NOON));
-        Lease::forwarded(grant, Time::ZERO, WallTime(wall))
+        Renewals::default().accept(grant, Time::ZERO, WallTime(wall))
     }
 
     fn valid_ms(lease: &Lease) -> usize {
@@ -229,6 +237,16 @@ mod tests {
             ("the grantor's clock is far ahead", 5_000, NOON - 21, 0),
         ] {
             assert_eq!(valid_ms(&arrived(Duration::from_millis(timeout_ms), wall)), expected_ms, "{case}");
+        }
+    }
+
+    #[test]
+    fn a_clock_that_was_ahead_cannot_make_a_late_grant_look_prompt() {
+        let grant = || Some(Grant { node: grantor(), request: RequestId(7), until: Some(WallTime(NOON + 1_100)) });
+        let mut renewals = Renewals::default();
+        for delay_ms in [0, 1_020] {
+            let now = Time::from_ms(delay_ms);
+            assert!(!renewals.accept(grant(), now, WallTime(NOON + delay_ms)).is_valid(now), "{delay_ms}");
         }
     }
 

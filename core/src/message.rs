@@ -547,6 +547,7 @@ impl Message {
     pub fn lane(&self) -> Lane {
         match self {
             Self::Strong(message) => message.lane(),
+            Self::Shard(_, ShardMessage::RenewLease(_) | ShardMessage::LeaseAnswer { .. }) => Lane::Raft,
             _ if self.is_urgent() => Lane::Membership,
             _ => Lane::Data,
         }

@@ -8,7 +8,7 @@ pub enum Lane {
     Membership,
     /// Eventual keys and user events.
     Data,
-    /// Raft's heartbeats, votes and responses.
+    /// Raft's heartbeats, votes and responses, and the renewals of write leases.
     Raft,
     /// Raft's entries and snapshots.
     Log,

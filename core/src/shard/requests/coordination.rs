@@ -115,8 +115,8 @@ pub(super) enum Stage {
     Forwarded(Box<Forwarded>),
     /// Waiting for replicas to respond to a read, or to the read before a write.
     Reading(Box<Round>),
-    /// Waiting until `due` for confirmations that the clients of the write still wait. `seen` is the result of its read.
-    Renewing { seen: Option<SiblingSet>, due: Time },
+    /// Waiting for confirmations that the clients of the write still wait.
+    Renewing(Box<Renewing>),
     /// Waiting for a lease of dots.
     Leasing { seen: Option<SiblingSet> },
     /// Waiting for replicas to acknowledge the write.
@@ -150,6 +150,18 @@ pub(super) struct Proposal {
     pub(super) proposed_at: Time,
     /// The owners that could neither store it nor return a synced replica.
     pub(super) rejected_by: Vec<NodeId>,
+}
+
+/// The state of a write that waits for the renewal of its leases.
+#[derive(Clone, Debug)]
+pub(super) struct Renewing {
+    /// The result of its read.
+    pub(super) seen: Option<SiblingSet>,
+    /// The context of the local replica when the renewals were requested.
+    pub(super) held: VersionVector,
+    /// How often they may still be requested again because that has changed.
+    pub(super) repeats: u8,
+    pub(super) due: Time,
 }
 
 /// The state of a forwarded request.
@@ -270,7 +282,7 @@ impl Coordination {
             Stage::CheckingClock
             | Stage::Queued
             | Stage::Forwarded(_)
-            | Stage::Renewing { .. }
+            | Stage::Renewing(_)
             | Stage::Leasing { .. }
             | Stage::Finished => None,
         }
@@ -283,7 +295,7 @@ impl Coordination {
             Stage::CheckingClock
             | Stage::Queued
             | Stage::Forwarded(_)
-            | Stage::Renewing { .. }
+            | Stage::Renewing(_)
             | Stage::Leasing { .. }
             | Stage::Finished => false,
         }

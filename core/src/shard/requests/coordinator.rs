@@ -163,7 +163,7 @@ impl<S: Storage> Coordinator<'_, S> {
         match self.operation.stage {
             Stage::Forwarded(_) => self.forward_on_time(),
             Stage::Reading(_) | Stage::Writing { .. } => self.round_on_time(),
-            Stage::Renewing { .. } => self.renew_leases(),
+            Stage::Renewing(_) => self.renew_leases(),
             Stage::CheckingClock | Stage::Queued | Stage::Leasing { .. } | Stage::Finished => {}
         }
         self.reschedule();
@@ -174,7 +174,7 @@ impl<S: Storage> Coordinator<'_, S> {
             Stage::Forwarded(_) => self.forward_timed_out(),
             Stage::CheckingClock => self.end(Err(RequestError::NotReady { reason: String::from(clocks::UNCHECKED) })),
             Stage::Queued | Stage::Leasing { .. } => self.end(Err(RequestError::Overloaded)),
-            Stage::Renewing { .. } => self.end(Err(RequestError::Abandoned)),
+            Stage::Renewing(_) => self.end(Err(RequestError::Abandoned)),
             Stage::Reading(_) | Stage::Writing { .. } => self.fail_quorum(),
             Stage::Finished => {}
         }
@@ -190,7 +190,7 @@ impl<S: Storage> Coordinator<'_, S> {
                 self.close();
             }
             Stage::Reading(_) | Stage::Writing { .. } => self.fail_quorum(),
-            Stage::CheckingClock | Stage::Queued | Stage::Renewing { .. } | Stage::Leasing { .. } => {
+            Stage::CheckingClock | Stage::Queued | Stage::Renewing(_) | Stage::Leasing { .. } => {
                 let reason = String::from("it is entering another cluster");
                 self.end(Err(RequestError::NotReady { reason }));
             }
@@ -206,7 +206,7 @@ impl<S: Storage> Coordinator<'_, S> {
         let stage_due = match &operation.stage {
             Stage::Reading(round) | Stage::Writing { round, .. } => Some(round.due(view, now)),
             Stage::Forwarded(forwarded) => Some(forwarded.due()),
-            Stage::Renewing { due, .. } => Some(*due),
+            Stage::Renewing(renewing) => Some(renewing.due),
             Stage::CheckingClock | Stage::Queued | Stage::Leasing { .. } => None,
             Stage::Finished => return,
         };

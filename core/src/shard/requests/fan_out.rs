@@ -462,7 +462,7 @@ impl<S: Storage> Coordinator<'_, S> {
             Stage::Reading(_)
             | Stage::Writing { .. }
             | Stage::Queued
-            | Stage::Renewing { .. }
+            | Stage::Renewing(_)
             | Stage::Leasing { .. }
             | Stage::Finished => {}
         }
@@ -532,7 +532,7 @@ impl Coordination {
             Stage::CheckingClock
             | Stage::Queued
             | Stage::Forwarded(_)
-            | Stage::Renewing { .. }
+            | Stage::Renewing(_)
             | Stage::Leasing { .. }
             | Stage::Finished => None,
         }

@@ -174,9 +174,6 @@ impl<S: Storage> Coordinator<'_, S> {
         }
         forwarded.awaiting.retain(|node| node != from);
         self.shared.unresponsive_until.remove(from);
-        if forwarded.is_for_order {
-            self.shared.responded_at.insert(from.clone(), now);
-        }
         match reply {
             // The order is not worth a failure that this node may not have.
             Err(RequestError::NotReady { .. } | RequestError::Abandoned)

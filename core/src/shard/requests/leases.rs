@@ -1,13 +1,14 @@
 //! Drops late writes: a write gets its dot only while its client waits for it. [`crate::lease`] has the protocol.
 
+use alloc::boxed::Box;
 use alloc::vec::Vec;
 use core::time::Duration;
 use core::{iter, mem};
 
 use super::Requests;
-use super::coordination::{CombinedChange, Coordination, Origin, Stage};
+use super::coordination::{CombinedChange, Coordination, Origin, Renewing, Stage};
 use super::coordinator::Coordinator;
-use crate::causality::SiblingSet;
+use crate::causality::{SiblingSet, VersionVector};
 use crate::error::RequestError;
 use crate::id::{NodeId, RequestId, Token};
 use crate::lease::{Lease, RENEWAL_RETRY, Renewal};
@@ -16,6 +17,9 @@ use crate::planted::planted;
 use crate::shard::store::Context;
 use crate::storage::Storage;
 use crate::time::Time;
+
+/// How often a write renews its leases again because others have written its key. A hot key must not starve it.
+const REPEATS_MAX: u8 = 2;
 
 impl Coordination {
     /// Yields the origin and the lease of this request, and of each change that is combined with it.
@@ -81,24 +85,43 @@ impl<S: Storage> Coordinator<'_, S> {
 
     /// Suspends a write until its leases are renewed. `seen` is the result of its read.
     pub(super) fn begin_renewing(&mut self, seen: Option<SiblingSet>) {
-        self.enter(Stage::Renewing { seen, due: self.context.effects.now });
+        let renewing = Renewing { seen, held: self.held(), repeats: REPEATS_MAX, due: self.context.effects.now };
+        self.enter(Stage::Renewing(Box::new(renewing)));
         self.renew_leases();
+    }
+
+    fn held(&self) -> VersionVector {
+        self.context.peek(&self.operation.request.key).map(|set| set.context().clone()).unwrap_or_default()
+    }
+
+    /// Discards the renewals if the key was written while they were in flight: that may be their client's next write.
+    fn expire_overtaken(&mut self) {
+        let held = self.held();
+        let Stage::Renewing(renewing) = &mut self.operation.stage else { return };
+        if renewing.held != held && renewing.repeats > 0 {
+            renewing.held = held;
+            renewing.repeats -= 1;
+            self.operation.leases().for_each(|(_, lease)| lease.expire());
+        }
     }
 
     /// Requests the renewals that are due, and continues the write once it needs none.
     pub(super) fn renew_leases(&mut self) {
-        if !matches!(self.operation.stage, Stage::Renewing { .. }) {
+        if !matches!(self.operation.stage, Stage::Renewing(_)) {
             return;
+        }
+        if self.holds_leases() {
+            self.expire_overtaken();
         }
         self.request_renewals();
         self.drop_abandoned();
         let is_ready = self.holds_leases();
-        let Stage::Renewing { seen, due } = &mut self.operation.stage else { return };
+        let Stage::Renewing(renewing) = &mut self.operation.stage else { return };
         if is_ready {
-            let seen = seen.take();
+            let seen = renewing.seen.take();
             self.begin_writing(seen);
         } else {
-            *due = self.context.effects.now + RENEWAL_RETRY;
+            renewing.due = self.context.effects.now + RENEWAL_RETRY;
             self.reschedule();
         }
     }
@@ -107,6 +130,8 @@ impl<S: Storage> Coordinator<'_, S> {
         let now = self.context.effects.now;
         let slice = self.position().slice();
         let id = self.operation.id;
+        let delays_others =
+            !self.operation.combined.is_empty() || self.shared.second_in_queue(self.operation).is_some();
         self.context.effects.cause = self.operation.cause;
         for (_, lease) in self.operation.leases().filter(|(_, lease)| !lease.is_valid(now)) {
             // A write that has come back to its first node has outlived at least one layout.
@@ -116,8 +141,7 @@ impl<S: Storage> Coordinator<'_, S> {
             if let Some((grantor, renewal)) = self.shared.renewals.request(lease, id, now) {
                 self.context.send(grantor, slice, ShardMessage::RenewLease(renewal));
             }
-            // The other writes of the key wait behind this one.
-            if lease.grantor().is_some_and(|grantor| self.shared.renewals.is_silent(grantor, now)) {
+            if delays_others && lease.grantor().is_some_and(|grantor| self.shared.renewals.is_silent(grantor, now)) {
                 lease.revoke();
             }
         }

@@ -101,7 +101,7 @@ impl Requests {
             return;
         }
         let origin = Origin::Peer { node: from.clone(), request: header.request, hops: header.hops };
-        let lease = Lease::forwarded(header.grant, context.effects.now, context.wall_now());
+        let lease = self.shared.renewals.accept(header.grant, context.effects.now, context.wall_now());
         let reach = if header.in_all_regions { Reach::AllRegions } else { Reach::Local };
         self.begin(context, origin, lease, body, reach);
     }

@@ -2,8 +2,8 @@
 //! returns no number twice. Other changes merge wherever they arrive, which is faster and needs no particular owner.
 //!
 //! Two nodes must not apply one change, so a change that was sent to a crashed owner would have an unknown outcome.
-//! Its lease is therefore withheld, unless that owner has just responded. If nobody asks for the lease in time, the
-//! sender takes the change back, and tries the next owner.
+//! Its lease is therefore withheld. If nobody asks for it in time, the sender takes the change back, and tries the next
+//! owner.
 
 use alloc::boxed::Box;
 
@@ -13,17 +13,11 @@ use super::forwarding::UNRESPONSIVE_PENALTY;
 use super::quorum::Reach;
 use crate::change::is_redis_key;
 use crate::cluster_version::ClusterVersion;
-use crate::id::NodeId;
-use crate::limits::WRITE_LEASE;
 use crate::storage::Storage;
 
 impl<S: Storage> Coordinator<'_, S> {
     /// Returns true if this node is an owner, but leaves the request to one that precedes it.
     pub(super) fn has_earlier_owner(&self) -> bool {
-        self.earlier_owner().is_some()
-    }
-
-    fn earlier_owner(&self) -> Option<&NodeId> {
         let Coordination { origin, request, reach, .. } = &*self.operation;
         let rings = &self.routing.rings;
         let is_ordered = request.change().is_some()
@@ -32,24 +26,19 @@ impl<S: Storage> Coordinator<'_, S> {
             && *reach == Reach::Local
             && rings.layout().cluster_version() >= ClusterVersion::KEPT_WRITES;
         if !is_ordered {
-            return None;
+            return false;
         }
         let owners = rings.ring().preference_list(self.position()).primaries();
-        let place = owners.iter().position(|owner| *owner == self.routing.me)?;
-        owners[..place].iter().find(|owner| !self.routing.down.contains(*owner) && !self.is_last_resort(owner))
+        let place = owners.iter().position(|owner| *owner == self.routing.me).unwrap_or(0);
+        owners[..place].iter().any(|owner| !self.routing.down.contains(owner) && !self.is_last_resort(owner))
     }
 
     pub(super) fn forward_to_earlier_owner(&mut self) {
-        let now = self.context.effects.now;
-        let responded_at = self.earlier_owner().and_then(|owner| self.shared.responded_at.get(owner));
-        let is_withheld = responded_at.is_none_or(|at| now.since(*at) > WRITE_LEASE);
-        if is_withheld {
-            self.operation.lease.withhold();
-        }
+        self.operation.lease.expire();
         self.forward_request();
         if let Stage::Forwarded(forwarded) = &mut self.operation.stage {
             forwarded.is_for_order = true;
-            forwarded.is_withheld = is_withheld;
+            forwarded.is_withheld = true;
         }
     }
 

@@ -48,8 +48,6 @@ pub(super) struct SharedState {
     pub(super) to_forward: Vec<Coordination>,
     /// A change that has just been taken back from its first owner, and must be routed again.
     pub(super) to_route: Option<Box<Coordination>>,
-    /// The time of each owner's last response to a forwarded request.
-    pub(super) responded_at: SortedMap<NodeId, Time>,
     pub(super) renewals: Renewals,
     /// Owners that did not respond to a request, and until when they are deprioritised.
     pub(super) unresponsive_until: SortedMap<NodeId, Time>,

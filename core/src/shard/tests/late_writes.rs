@@ -106,6 +106,22 @@ fn a_wrong_clock_costs_a_forwarded_write_one_renewal() {
 }
 
 #[test]
+fn a_renewal_is_repeated_if_the_next_write_may_have_overtaken_it() {
+    let (mut cluster, key) = with_strategy(&FIVE, Strategy::Lww);
+    skew(&mut cluster, 500);
+    cluster.loses = |message| matches!(message, ShardMessage::LeaseAnswer { .. });
+    let token = cluster.request("d", put(&key, "1"));
+    cluster.run(20);
+    let (from, _, answer) = cluster.sent.last().cloned().expect("the renewal is granted");
+    cluster.step("d", Input::Abandoned { token });
+    cluster.loses = |_| false;
+    run(&mut cluster, "b", &key, "put 2");
+    cluster.step("a", Input::Message { from, envelope: envelope(&key, answer) });
+    cluster.run(100);
+    assert_eq!(run(&mut cluster, "b", &key, "get"), "2");
+}
+
+#[test]
 fn of_combined_changes_only_the_abandoned_ones_are_dropped() {
     for abandoned in 1..4 {
         let (mut cluster, key) = start(&THREE);

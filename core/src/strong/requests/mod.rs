@@ -31,7 +31,7 @@ mod request;
 mod routing;
 mod watches;
 
-use alloc::collections::BTreeSet;
+use alloc::collections::{BTreeMap, BTreeSet};
 
 pub(super) use self::bootstrap::NotReady;
 use self::idempotency_keys::IdempotencyKeys;
@@ -59,6 +59,10 @@ pub(super) struct Requests {
     watches: Watches,
     programs: Programs,
     renewals: Renewals,
+    /// True if a write that waits for a renewal, or behind one, may be able to proceed.
+    may_resume_renewing: bool,
+    /// The writes that wait for a renewal, and keep later writes of their keys waiting.
+    held_up: BTreeMap<RequestNumber, BTreeSet<StrongKey>>,
     /// The keys of the writes in the current batch that wait for rows.
     loading_keys: BTreeSet<StrongKey>,
     pub(super) leader: KnownLeader,
@@ -75,6 +79,8 @@ impl Requests {
             watches: Watches::default(),
             programs: Programs::default(),
             renewals: Renewals::default(),
+            may_resume_renewing: false,
+            held_up: BTreeMap::new(),
             loading_keys: BTreeSet::new(),
             leader: KnownLeader::default(),
         }
@@ -92,13 +98,17 @@ impl Requests {
         };
         let has_reads = self.reads.needs_request() && replica.is_some_and(can_request_read_index)
             || replica.is_some_and(|replica| self.reads.has_ready(replica.state_machine().state.applied.index));
-        let is_due = self.pending.has_new() || has_reads || self.watches.has_backlog() || self.programs.is_due();
+        let is_due = self.pending.has_new()
+            || self.may_resume_renewing
+            || has_reads
+            || self.watches.has_backlog()
+            || self.programs.is_due();
         if is_due { Some(context.now()) } else { self.pending.next_timeout() }
     }
 
     /// Retries the renewals and forwarded requests that got no response in time. Returns false if none was forwarded.
     pub(super) fn retry_overdue(&mut self, now: Time) -> bool {
-        self.pending.retry_renewing();
+        self.retry_renewing();
         self.pending.retry_forwarded(|retry_at| now >= retry_at)
     }
 

@@ -63,7 +63,7 @@ pub(super) enum State {
     New,
     /// Forwarded to the leader, and retried at `retry_at`.
     Forwarded { retry_at: Time },
-    /// Waiting on the leader for the confirmation that its client still waits.
+    /// Waiting on the leader for the confirmation that its client, or that of an earlier write, still waits.
     Renewing,
     /// Waiting on the leader for its keys, or for its evaluation.
     Queued,

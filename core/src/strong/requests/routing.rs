@@ -76,7 +76,7 @@ impl Requests {
                 let timeout = context.config().request_timeout;
                 let lease = match caller {
                     Caller::Client(_) => Lease::local(now, request.timeout.unwrap_or(timeout)),
-                    Caller::Node(..) => Lease::forwarded(grant, now, context.wall),
+                    Caller::Node(..) => self.renewals.accept(grant, now, context.wall),
                 };
                 self.pending.add(now, caller, lease, request);
             }
@@ -92,6 +92,9 @@ impl Requests {
         self.follow_log(replica.as_deref());
         self.poll_watches(context, replica)?;
         self.loading_keys.clear();
+        if core::mem::take(&mut self.may_resume_renewing) {
+            self.retry_renewing();
+        }
         Ok(self.pending.take_new())
     }
 
@@ -119,7 +122,7 @@ impl Requests {
                 self.pending.finish(context, number, Err(error));
             }
             (Some(replica), _) if replica.is_ready_leader() && query.is_proposal() => {
-                if self.check_lease(context, number) {
+                if self.check_lease(context, number) && self.is_next_for_its_keys(context.now(), number) {
                     self.propose(context, replica, number)?;
                 }
             }

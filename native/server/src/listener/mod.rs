@@ -13,8 +13,9 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures_util::stream::FuturesUnordered;
 use futures_util::{FutureExt as _, StreamExt as _};
+use quorate_core::limits::WRITE_LEASE;
 use quorate_storage::locked;
-use tokio::net::{TcpListener, TcpSocket};
+use tokio::net::{TcpListener, TcpSocket, TcpStream};
 use tokio::sync::{Notify, OwnedSemaphorePermit, Semaphore, mpsc, watch};
 use tokio::time::{Instant, timeout};
 
@@ -88,13 +89,14 @@ impl Listener {
     ) {
         // Every connection holds the sender.
         let (open, mut all_ended) = mpsc::channel::<()>(1);
+        let mut backlog_empty_at = Instant::now();
         loop {
             let permit = tokio::select! {
                 permit = self.acquire_slot() => permit,
                 () = stopped(&mut stop) => break,
             };
             let accepted = tokio::select! {
-                accepted = self.socket.accept() => accepted,
+                accepted = self.accept(&mut backlog_empty_at) => accepted,
                 () = stopped(&mut stop) => break,
             };
             match accepted.and_then(|(stream, address)| Ok((stream.local_addr()?, stream, address))) {
@@ -103,7 +105,7 @@ impl Listener {
                     let (tls, needs_tls, serve, open) =
                         (self.tls.clone(), needs_tls.clone(), serve.clone(), open.clone());
                     let presence = Presence::new();
-                    let stream = ClientStream::new(stream, presence.clone());
+                    let stream = ClientStream::new(stream, presence.clone(), backlog_empty_at.elapsed() >= WRITE_LEASE);
                     // The set polls its one future only when that was woken, and not for each request.
                     let mut watching = FuturesUnordered::from_iter([stream.watch()]);
                     let task = async move {
@@ -129,6 +131,16 @@ impl Listener {
         }
         drop((self.socket, open));
         let _ = all_ended.recv().await;
+    }
+
+    /// Accepts a connection, and records when none was waiting for that.
+    async fn accept(&self, backlog_empty_at: &mut Instant) -> io::Result<(TcpStream, SocketAddr)> {
+        if let Some(waiting) = tokio::task::unconstrained(self.socket.accept()).now_or_never() {
+            return waiting;
+        }
+        let accepted = self.socket.accept().await;
+        *backlog_empty_at = Instant::now();
+        accepted
     }
 
     /// Waits for a free connection slot, and meanwhile asks idle connections to close.

@@ -11,6 +11,7 @@ use std::sync::{Arc, Mutex};
 use std::task::{Context, Poll, ready};
 use std::time::Instant;
 
+use futures_util::FutureExt as _;
 use quorate_core::limits::WRITE_LEASE;
 use quorate_storage::locked;
 use tokio::io::{AsyncRead, AsyncWrite, Interest, ReadBuf};
@@ -37,15 +38,13 @@ struct Exchange {
     began: Instant,
     /// The time at which bytes were last read or written.
     active_at: Instant,
-    /// True if the last read has emptied the socket. Otherwise the next bytes may be as old as the first.
-    is_drained: bool,
     has_response: bool,
 }
 
 impl Presence {
     pub(super) fn new() -> Arc<Self> {
         let now = Instant::now();
-        let exchange = Exchange { began: now, active_at: now, is_drained: true, has_response: true };
+        let exchange = Exchange { began: now, active_at: now, has_response: true };
         Arc::new(Self { has_given_up: AtomicBool::new(false), exchange: Mutex::new(exchange) })
     }
 
@@ -73,13 +72,14 @@ impl Presence {
         locked(&self.exchange).began
     }
 
-    fn note_read(&self, is_drained: bool) {
+    fn note_read(&self) {
         let now = Instant::now();
         let mut exchange = locked(&self.exchange);
-        if exchange.has_response && exchange.is_drained {
+        if exchange.has_response {
             exchange.began = now;
         }
-        *exchange = Exchange { began: exchange.began, active_at: now, is_drained, has_response: false };
+        exchange.active_at = now;
+        exchange.has_response = false;
     }
 
     fn note_write(&self) {
@@ -90,9 +90,13 @@ impl Presence {
 
     fn note_close(&self) {
         if locked(&self.exchange).active_at.elapsed() >= WRITE_LEASE {
-            self.has_given_up.store(true, Ordering::Release);
-            DEPARTURES.fetch_add(1, Ordering::Release);
+            self.give_up();
         }
+    }
+
+    fn give_up(&self) {
+        self.has_given_up.store(true, Ordering::Release);
+        DEPARTURES.fetch_add(1, Ordering::Release);
     }
 }
 
@@ -102,11 +106,13 @@ impl Presence {
 pub(super) struct ClientStream {
     socket: Arc<TcpStream>,
     presence: Arc<Presence>,
+    /// True until the first read, if the connection has waited to be accepted. A silence may then precede that read.
+    has_waited: bool,
 }
 
 impl ClientStream {
-    pub(super) fn new(socket: TcpStream, presence: Arc<Presence>) -> Self {
-        Self { socket: Arc::new(socket), presence }
+    pub(super) fn new(socket: TcpStream, presence: Arc<Presence>, has_waited: bool) -> Self {
+        Self { socket: Arc::new(socket), presence, has_waited }
     }
 
     pub(super) fn socket(&self) -> &TcpStream {
@@ -168,18 +174,26 @@ async fn closed(socket: &TcpStream) {
 }
 
 impl AsyncRead for ClientStream {
-    fn poll_read(self: Pin<&mut Self>, context: &mut Context<'_>, buffer: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
+    fn poll_read(
+        mut self: Pin<&mut Self>,
+        context: &mut Context<'_>,
+        buffer: &mut ReadBuf<'_>,
+    ) -> Poll<io::Result<()>> {
         loop {
             ready!(self.socket.poll_read_ready(context))?;
+            if std::mem::take(&mut self.has_waited)
+                && let Some(Ok(ready)) = self.socket.ready(Interest::READABLE).now_or_never()
+                && ready.is_read_closed()
+            {
+                self.presence.give_up();
+            }
             match self.try_read(buffer) {
                 Ok(0) => return Poll::Ready(Ok(())),
                 Ok(_) => {
-                    self.presence.note_read(buffer.remaining() > 0);
+                    self.presence.note_read();
                     return Poll::Ready(Ok(()));
                 }
-                Err(error) if error.kind() == io::ErrorKind::WouldBlock => {
-                    locked(&self.presence.exchange).is_drained = true;
-                }
+                Err(error) if error.kind() == io::ErrorKind::WouldBlock => {}
                 Err(error) => return Poll::Ready(Err(error)),
             }
         }
