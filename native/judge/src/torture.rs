@@ -8,7 +8,7 @@ use clap::Args;
 
 use crate::client::{Client, Plan, Role, under_load};
 use crate::cluster::Cluster;
-use crate::history::{Faults, now};
+use crate::history::{Faults, HEALTHY_FOR, now};
 use crate::nemesis::Nemesis;
 use crate::report::Report;
 use crate::round::Judge;
@@ -162,10 +162,11 @@ impl Run<'_> {
             self.cluster.nodes[0].binary = newer.to_owned();
             self.cluster.start(0)?;
             self.cluster.wait_until_settled()?;
+            self.cluster.wait(RESTART_INTERVAL)?;
         }
         self.restart_under_load(Plan { generation: 1, is_impatient: false, is_mixed: false }, |cluster, faults| {
             let start = now();
-            cluster.wait(RESTART_INTERVAL)?;
+            cluster.wait(2 * HEALTHY_FOR)?;
             faults.healthy = start..now();
             restart_all(cluster, newer, faults)
         })

@@ -27,6 +27,8 @@ impl Drop for Stop<'_> {
 
 /// Runs the clients until `meanwhile` returns.
 pub(crate) fn under_load<T>(clients: &mut [Client], plan: Plan, meanwhile: impl FnOnce() -> T) -> T {
+    // A consumer of the feed needs its first cursor before any write.
+    clients.iter_mut().for_each(Client::catch_up);
     let start = now();
     for client in &mut *clients {
         client.begin_round(plan, start);

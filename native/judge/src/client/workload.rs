@@ -105,7 +105,6 @@ impl Client {
         self.round_start = start;
         self.own = (0, 0);
         self.context = None;
-        self.catch_up();
     }
 
     pub(crate) fn take_history(&mut self) -> Vec<Operation> {
