@@ -98,6 +98,11 @@ impl Lease {
         self.until = Time::ZERO;
     }
 
+    /// Stops waiting for the renewal in flight, whose response will not find this lease.
+    pub(crate) const fn forget_request(&mut self) {
+        self.ask_at = Time::ZERO;
+    }
+
     /// Returns true if the write may take effect now.
     pub(crate) fn is_valid(&self, now: Time) -> bool {
         match self.grantor {

@@ -176,7 +176,7 @@ pub(super) struct Forwarded {
     pub(super) retry: Retry,
     /// The error from one node, held back while another may still succeed.
     pub(super) deferred_error: Option<RequestError>,
-    /// True if this node could coordinate it, and has forwarded it only so that one owner orders the changes of its key.
+    /// True if it went to the owner that orders the changes of its key.
     pub(super) is_for_order: bool,
     /// True while no node has held a lease for the write, so that it has not taken effect.
     pub(super) is_withheld: bool,

@@ -108,11 +108,15 @@ impl<S: Storage> Coordinator<'_, S> {
 
     /// Coordinates the request if this node owns the key, and otherwise forwards it.
     pub(super) fn route(&mut self) {
+        if let Some(owner) = self.ordering_owner() {
+            return self.forward_for_order(owner);
+        }
         if !self.routing.rings.will_own(&self.routing.me, self.position()) {
             return self.forward_request();
         }
-        if self.has_earlier_owner() {
-            return self.forward_to_earlier_owner();
+        if self.operation.request.change().is_some() {
+            // The renewal overlaps the read, and tells the sender that this owner is alive.
+            self.request_renewals();
         }
         let (request, context) = (&self.operation.request, &*self.context);
         // A read need not wait for the local replica, because the others may make up its quorum.

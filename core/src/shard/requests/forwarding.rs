@@ -98,11 +98,15 @@ impl<S: Storage> Coordinator<'_, S> {
     }
 
     pub(super) fn forward_request(&mut self) {
-        let now = self.context.effects.now;
         let Some(to) = self.first_target() else {
             let reason = String::from("no owner of the key can be reached");
             return self.end(Err(RequestError::NotReady { reason }));
         };
+        self.begin_forwarding(to);
+    }
+
+    pub(super) fn begin_forwarding(&mut self, to: NodeId) {
+        let now = self.context.effects.now;
         let transfer_time = self.transfer_time();
         let hedge_delay = match self.operation.request.kind() {
             OperationKind::Get => Some(self.shared.forward_latency.hedge_delay()),
@@ -272,7 +276,7 @@ impl<S: Storage> Coordinator<'_, S> {
     }
 
     /// Returns true if an owner was recently unresponsive, or its clock is far ahead and would expire values early.
-    pub(super) fn is_last_resort(&self, owner: &NodeId) -> bool {
+    fn is_last_resort(&self, owner: &NodeId) -> bool {
         let now = self.context.effects.now;
         self.shared.is_unresponsive(owner, now) || self.context.clocks.is_ahead(owner, now)
     }

@@ -126,7 +126,7 @@ impl<S: Storage> Coordinator<'_, S> {
         }
     }
 
-    fn request_renewals(&mut self) {
+    pub(super) fn request_renewals(&mut self) {
         let now = self.context.effects.now;
         let slice = self.position().slice();
         let id = self.operation.id;

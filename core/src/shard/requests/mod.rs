@@ -254,7 +254,8 @@ impl Requests {
                 return;
             }
             let next = next.id;
-            let next = *self.operations.remove(&next).expect("it was just found");
+            let mut next = *self.operations.remove(&next).expect("it was just found");
+            next.lease.forget_request();
             self.shared.withdraw_second(&next);
             let head = self.operations.get_mut(&id).expect("it was just found");
             head.value_bytes += next.value_bytes;

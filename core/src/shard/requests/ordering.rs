@@ -2,8 +2,8 @@
 //! returns no number twice. Other changes merge wherever they arrive, which is faster and needs no particular owner.
 //!
 //! Two nodes must not apply one change, so a change that was sent to a crashed owner would have an unknown outcome.
-//! Its lease is therefore withheld. If nobody asks for it in time, the sender takes the change back, and tries the next
-//! owner.
+//! Its lease is therefore withheld, and the owner asks for it on arrival. If it stays silent, the sender takes the change
+//! back, and tries the next owner. An owner that is merely slow keeps its place.
 
 use alloc::boxed::Box;
 
@@ -13,11 +13,12 @@ use super::forwarding::UNRESPONSIVE_PENALTY;
 use super::quorum::Reach;
 use crate::change::is_redis_key;
 use crate::cluster_version::ClusterVersion;
+use crate::id::NodeId;
 use crate::storage::Storage;
 
 impl<S: Storage> Coordinator<'_, S> {
-    /// Returns true if this node is an owner, but leaves the request to one that precedes it.
-    pub(super) fn has_earlier_owner(&self) -> bool {
+    /// Returns the owner that orders the request, if it needs one and that is not this node.
+    pub(super) fn ordering_owner(&self) -> Option<NodeId> {
         let Coordination { origin, request, reach, .. } = &*self.operation;
         let rings = &self.routing.rings;
         let is_ordered = request.change().is_some()
@@ -26,16 +27,19 @@ impl<S: Storage> Coordinator<'_, S> {
             && *reach == Reach::Local
             && rings.layout().cluster_version() >= ClusterVersion::KEPT_WRITES;
         if !is_ordered {
-            return false;
+            return None;
         }
+        let now = self.context.effects.now;
+        let is_passed_over =
+            |owner: &NodeId| self.shared.passed_over_until.get(owner).is_some_and(|until| now < *until);
         let owners = rings.ring().preference_list(self.position()).primaries();
-        let place = owners.iter().position(|owner| *owner == self.routing.me).unwrap_or(0);
-        owners[..place].iter().any(|owner| !self.routing.down.contains(owner) && !self.is_last_resort(owner))
+        let mut earlier = owners.iter().take_while(|owner| **owner != self.routing.me);
+        earlier.find(|owner| !self.routing.down.contains(*owner) && !is_passed_over(owner)).cloned()
     }
 
-    pub(super) fn forward_to_earlier_owner(&mut self) {
+    pub(super) fn forward_for_order(&mut self, owner: NodeId) {
         self.operation.lease.expire();
-        self.forward_request();
+        self.begin_forwarding(owner);
         if let Stage::Forwarded(forwarded) = &mut self.operation.stage {
             forwarded.is_for_order = true;
             forwarded.is_withheld = true;
@@ -49,6 +53,7 @@ impl<S: Storage> Coordinator<'_, S> {
         let until = self.context.effects.now + UNRESPONSIVE_PENALTY;
         for owner in forwarded.tried.keys() {
             self.shared.unresponsive_until.insert(owner.clone(), until);
+            self.shared.passed_over_until.insert(owner.clone(), until);
         }
         let id = self.context.next_request_id();
         let operation = &*self.operation;

@@ -48,6 +48,8 @@ pub(super) struct SharedState {
     pub(super) to_forward: Vec<Coordination>,
     /// A change that has just been taken back from its first owner, and must be routed again.
     pub(super) to_route: Option<Box<Coordination>>,
+    /// Owners from which a change was taken back, and until when they get no other.
+    pub(super) passed_over_until: SortedMap<NodeId, Time>,
     pub(super) renewals: Renewals,
     /// Owners that did not respond to a request, and until when they are deprioritised.
     pub(super) unresponsive_until: SortedMap<NodeId, Time>,

@@ -169,6 +169,21 @@ fn simultaneous_increments_of_a_redis_key_return_different_numbers() {
 }
 
 #[test]
+fn a_slow_first_owner_keeps_ordering_the_increments() {
+    let (mut cluster, key) = start_for_redis();
+    cluster.disk("a").stuck = true;
+    let mut tokens = Vec::new();
+    for at in ["a", "b", "c", "b"] {
+        tokens.push(cluster.request(at, parse(&key, "add 1")));
+        cluster.run(700);
+    }
+    cluster.unstick("a");
+    cluster.run(500);
+    let numbers: Vec<_> = tokens.iter().map(|token| shown(&cluster.replies[token])).collect();
+    assert_eq!(numbers, ["1", "2", "3", "4"]);
+}
+
+#[test]
 fn an_increment_is_taken_back_from_a_silent_first_owner_and_counts_once() {
     let (mut cluster, key) = start_for_redis();
     cluster.silent(&["a"]);
