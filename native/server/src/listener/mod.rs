@@ -105,11 +105,15 @@ impl Listener {
                     let (tls, needs_tls, serve, open) =
                         (self.tls.clone(), needs_tls.clone(), serve.clone(), open.clone());
                     let presence = Presence::new();
-                    let stream = ClientStream::new(stream, presence.clone(), backlog_empty_at.elapsed() >= WRITE_LEASE);
+                    let stream = ClientStream::new(stream, presence.clone());
+                    let has_queued = backlog_empty_at.elapsed() >= WRITE_LEASE;
                     // The set polls its one future only when that was woken, and not for each request.
                     let mut watching = FuturesUnordered::from_iter([stream.watch()]);
                     let task = async move {
                         let mut task = pin!(async move {
+                            if has_queued {
+                                stream.note_early_close().await;
+                            }
                             let Some(accepted) = establish(stream, tls, &needs_tls, &mut ends).await else { return };
                             serve(Connection { accepted, address, local_address, permit, ends }).await;
                         });

@@ -9,15 +9,14 @@ use std::pin::Pin;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 use std::task::{Context, Poll, ready};
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
-use futures_util::FutureExt as _;
 use quorate_core::limits::WRITE_LEASE;
 use quorate_storage::locked;
 use tokio::io::{AsyncRead, AsyncWrite, Interest, ReadBuf};
 use tokio::net::TcpStream;
 
-/// The number of clients that have given up, so that nobody has to poll them.
+/// The number of clients that have given up, so that no state machine has to poll them.
 static DEPARTURES: AtomicU64 = AtomicU64::new(0);
 
 tokio::task_local! {
@@ -106,17 +105,23 @@ impl Presence {
 pub(super) struct ClientStream {
     socket: Arc<TcpStream>,
     presence: Arc<Presence>,
-    /// True until the first read, if the connection has waited to be accepted. A silence may then precede that read.
-    has_waited: bool,
 }
 
 impl ClientStream {
-    pub(super) fn new(socket: TcpStream, presence: Arc<Presence>, has_waited: bool) -> Self {
-        Self { socket: Arc::new(socket), presence, has_waited }
+    pub(super) fn new(socket: TcpStream, presence: Arc<Presence>) -> Self {
+        Self { socket: Arc::new(socket), presence }
     }
 
     pub(super) fn socket(&self) -> &TcpStream {
         &self.socket
+    }
+
+    /// Counts a close that has already arrived as giving up. The silence before it passed in the accept queue.
+    pub(super) async fn note_early_close(&self) {
+        // Any timeout gives the runtime a turn to poll the new socket.
+        if tokio::time::timeout(Duration::from_millis(1), closed(&self.socket)).await.is_ok() {
+            self.presence.give_up();
+        }
     }
 
     /// Returns a future that waits for the client's close, and records it. It keeps the socket open.
@@ -174,19 +179,9 @@ async fn closed(socket: &TcpStream) {
 }
 
 impl AsyncRead for ClientStream {
-    fn poll_read(
-        mut self: Pin<&mut Self>,
-        context: &mut Context<'_>,
-        buffer: &mut ReadBuf<'_>,
-    ) -> Poll<io::Result<()>> {
+    fn poll_read(self: Pin<&mut Self>, context: &mut Context<'_>, buffer: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
         loop {
             ready!(self.socket.poll_read_ready(context))?;
-            if std::mem::take(&mut self.has_waited)
-                && let Some(Ok(ready)) = self.socket.ready(Interest::READABLE).now_or_never()
-                && ready.is_read_closed()
-            {
-                self.presence.give_up();
-            }
             match self.try_read(buffer) {
                 Ok(0) => return Poll::Ready(Ok(())),
                 Ok(_) => {

@@ -1,4 +1,4 @@
-//! Notices when the whole process has stood still: stopped by a signal, swapped out, or in a suspended virtual machine.
+//! Notices when the whole process was paused: stopped by a signal, swapped out, or in a suspended virtual machine.
 //! Requests that were waiting in its sockets then look new, although their clients may have given up long ago.
 
 use std::io;

@@ -22,11 +22,11 @@ fn http(method: &str, path: &str, body: &str) -> Vec<u8> {
 
 fn send(port: u16, request: &[u8]) -> TcpStream {
     let mut stream = socket(port);
-    stream.write_all(request).expect("the socket has room");
+    stream.write_all(request).expect("it is sent");
     stream
 }
 
-/// Waits in vain for a response.
+/// Waits for a response that does not come.
 fn lose_patience(stream: &mut TcpStream) {
     stream.set_read_timeout(Some(PATIENCE)).expect("a timeout");
     stream.read(&mut [0]).expect_err("nothing can respond");
