@@ -1,10 +1,10 @@
 //! Executes the requests of a batch in rounds, so that those for one key take effect in order. A batch that names no
 //! key twice has one round.
 
-use std::collections::{HashMap, HashSet};
+use std::collections::{BTreeSet, HashMap, HashSet};
 use std::time::{Duration, Instant};
 
-use quorate_core::change::{Change, Edit, Expiry};
+use quorate_core::change::{Change, CrdtType, Edit, Expiry, Text};
 use quorate_core::error::RequestError;
 use quorate_core::id::Key;
 use quorate_core::shard::{Operation, Request};
@@ -42,6 +42,8 @@ enum Commuting {
     Read,
     /// An increment, with its effect on the TTL. The coordinator combines those of a round, in their order of arrival.
     Increment(Expiry, Option<Duration>),
+    /// A change of a set or map, with its effect on the TTL. It commutes with those that name other members or fields.
+    Entries(CrdtType, Expiry, Option<Duration>),
     /// A put with this context. Such puts become siblings, and a restore relies on their being sent at once.
     Sibling(String),
 }
@@ -53,6 +55,12 @@ impl Commuting {
             Operation::Change { change: Change { edit: Edit::Add(_), expiry, replace: false }, .. } => {
                 Some(Self::Increment(*expiry, request.ttl()))
             }
+            Operation::Change { change: Change { edit: Edit::Set { .. }, expiry, replace: false }, .. } => {
+                Some(Self::Entries(CrdtType::Set, *expiry, request.ttl()))
+            }
+            Operation::Change { change: Change { edit: Edit::Map { .. }, expiry, replace: false }, .. } => {
+                Some(Self::Entries(CrdtType::Map, *expiry, request.ttl()))
+            }
             Operation::Write { value, context: Some(context), .. } if value.value().is_some() => {
                 Some(Self::Sibling(context.clone()))
             }
@@ -61,18 +69,38 @@ impl Commuting {
     }
 }
 
+/// Returns the members or fields that a request names.
+fn names(request: &Request) -> Vec<Text> {
+    match request.change().map(|change| &change.edit) {
+        Some(Edit::Set { insert, remove }) => insert.iter().chain(remove).cloned().collect(),
+        Some(Edit::Map { set, remove }) => set.keys().chain(remove).cloned().collect(),
+        _ => Vec::new(),
+    }
+}
+
+/// The requests for one key in its latest round.
+struct Latest {
+    round: usize,
+    kind: Option<Commuting>,
+    names: BTreeSet<Text>,
+}
+
 /// Divides requests into rounds. Each keeps its index in the batch.
 fn rounds(requests: Vec<Request>) -> Vec<Vec<(usize, Request)>> {
     let mut rounds: Vec<Vec<(usize, Request)>> = Vec::new();
-    let mut latest: HashMap<Key, (usize, Option<Commuting>)> = HashMap::with_capacity(requests.len());
+    let mut latest: HashMap<Key, Latest> = HashMap::with_capacity(requests.len());
     for (index, request) in requests.into_iter().enumerate() {
         let kind = Commuting::of(&request);
-        let round = match latest.get(&request.key) {
-            None => 0,
-            Some((round, earlier)) if kind.is_some() && kind == *earlier => *round,
-            Some((round, _)) => round + 1,
+        let names = names(&request);
+        let commutes =
+            |with: &Latest| kind.is_some() && kind == with.kind && !names.iter().any(|name| with.names.contains(name));
+        let mut own = match latest.remove(&request.key) {
+            Some(earlier) if commutes(&earlier) => earlier,
+            earlier => Latest { round: earlier.map_or(0, |earlier| earlier.round + 1), kind, names: BTreeSet::new() },
         };
-        latest.insert(request.key.clone(), (round, kind));
+        own.names.extend(names);
+        let round = own.round;
+        latest.insert(request.key.clone(), own);
         if round == rounds.len() {
             rounds.push(Vec::new());
         }
@@ -154,5 +182,22 @@ impl App {
             }
         }
         replies
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn changes_of_a_set_share_a_round_until_one_names_a_member_again() {
+        let insert = |member: &str| {
+            let edit = Edit::Set { insert: [member.into()].into(), remove: BTreeSet::new() };
+            Request::change_of(Key::new("cart").expect("a valid key"), edit.into())
+        };
+        let rounds = rounds(["milk", "eggs", "milk", "tea"].map(insert).into());
+        let indices: Vec<Vec<usize>> =
+            rounds.iter().map(|round| round.iter().map(|(index, _)| *index).collect()).collect();
+        assert_eq!(indices, [[0, 1], [2, 3]]);
     }
 }

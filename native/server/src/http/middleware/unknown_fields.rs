@@ -330,7 +330,7 @@ mod tests {
             (
                 "",
                 r#"{"operations": [{"get": "a"}, {"put": "b", "valeu": 1}]}"#,
-                ["\"valeu\"", "delete, get, idempotency_key, post, put"],
+                ["\"valeu\"", "delete, get, idempotency_key, merged, post, put"],
             ),
         ] {
             let refusal = checked("post", BATCH, query, body).expect_err("refused");
