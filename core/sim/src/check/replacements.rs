@@ -122,6 +122,13 @@ impl Replacements {
     }
 }
 
+/// Returns true if a node resolves the key by last-writer-wins. A layout can change that.
+fn is_lww(cluster: &Cluster, key: &Key) -> bool {
+    let layouts = cluster.hosts().filter_map(Host::control).map(|node| node.rings().layout());
+    let mut strategies = layouts.map(|layout| layout.strategies().unwrap_or(&cluster.setting.strategies));
+    strategies.any(|strategies| strategies.of(key) == Strategy::Lww)
+}
+
 impl Checker {
     /// Checks what a write replaces, when it gets its dot. Without its version, it can only be recorded.
     pub(super) fn check_replaced_versions(
@@ -141,7 +148,7 @@ impl Checker {
         let requests: Vec<&Sent> = writes.sent.values().filter(|sent| sent.signature == signature).collect();
         let Some(sent_at) = requests.first().map(|sent| sent.at) else { return };
 
-        let is_lww = cluster.setting.strategies.of(key) == Strategy::Lww;
+        let is_lww = is_lww(cluster, key);
         let is_hidden = |other: &Standing| other.sent_at < minted_at && other.timestamp < version.stamp;
         let objection = |sent: &&Sent| match &sent.context {
             // Under last-writer-wins, a write replaces all that it finds, whatever its context.
@@ -179,7 +186,7 @@ impl Checker {
         is_shown: impl Fn(Dot) -> bool,
     ) {
         // Under last-writer-wins, a response hides the older values on purpose.
-        if self.crdts.has(key) || cluster.setting.strategies.of(key) == Strategy::Lww {
+        if self.crdts.has(key) || is_lww(cluster, key) {
             return;
         }
         let Some(writes) = self.replacements.0.get(key) else { return };

@@ -77,7 +77,12 @@ fn shorten(schedule: &Schedule, violation: &Violation, budget_runs: u32, stop: &
         progress.set(so_far.runs.into(), &format!("{steps} steps left; Ctrl-C keeps the current schedule"));
         if stop.load(Ordering::Relaxed) { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
     };
-    let mut breaks = |shorter: &Schedule| without_unknown_nodes(shorter).breaks(violation.invariant);
+    let mut breaks = |shorter: &Schedule| {
+        let shorter = without_unknown_nodes(shorter);
+        let at = shorter.breaks(violation.invariant)?;
+        // A replay reports the first violation, which must be the one that was minimised.
+        (shorter.run_and_check().violations.first()?.invariant == violation.invariant).then_some(at)
+    };
     let mut minimized = quorate_sim::minimize_by(schedule, budget_runs, &mut breaks, &mut report);
     // Dropping a step can leave more faults than the protocol tolerates. That is rare, and slow to rule out in each run.
     if fails_without_its_bug(&minimized.schedule) {
