@@ -55,8 +55,8 @@ enum Grantor {
     Local,
     /// The node that received the write, under this id.
     Node(NodeId, RequestId),
-    /// Nobody: the request is a read, or was forwarded below `ClusterVersion::KEPT_WRITES`.
-    Nobody,
+    /// No node: the request is a read, or was forwarded below `ClusterVersion::KEPT_WRITES`.
+    Absent,
 }
 
 /// A node's permission to let one write take effect.
@@ -85,7 +85,7 @@ impl Lease {
         let (node, request) = match &self.grantor {
             Grantor::Local => (me.clone(), request),
             Grantor::Node(node, request) => (node.clone(), *request),
-            Grantor::Nobody => return None,
+            Grantor::Absent => return None,
         };
         // A renewed lease can be longer than the receiver believes.
         let left = self.until.since(now).min(WRITE_LEASE);
@@ -107,12 +107,12 @@ impl Lease {
     pub(crate) fn is_valid(&self, now: Time) -> bool {
         match self.grantor {
             _ if self.is_revoked => false,
-            Grantor::Local | Grantor::Nobody => true,
+            Grantor::Local | Grantor::Absent => true,
             Grantor::Node(..) => now < self.until,
         }
     }
 
-    /// Records that the client has given up, or that nobody can confirm that it waits.
+    /// Records that the client has given up, or that no node can confirm that it waits.
     pub(crate) const fn revoke(&mut self) {
         self.is_revoked = true;
     }
@@ -130,7 +130,7 @@ impl Lease {
     pub(crate) const fn grantor(&self) -> Option<&NodeId> {
         match &self.grantor {
             Grantor::Node(node, _) => Some(node),
-            Grantor::Local | Grantor::Nobody => None,
+            Grantor::Local | Grantor::Absent => None,
         }
     }
 
@@ -167,7 +167,7 @@ pub(crate) struct Renewals {
 impl Renewals {
     /// Returns the lease of a forwarded request that has just arrived.
     pub(crate) fn accept(&mut self, grant: Option<Grant>, now: Time, wall: WallTime) -> Lease {
-        let Some(Grant { node, request, until }) = grant else { return Lease::new(Grantor::Nobody, now) };
+        let Some(Grant { node, request, until }) = grant else { return Lease::new(Grantor::Absent, now) };
         let left = Duration::from_millis(until.map_or(0, |until| until.0.saturating_sub(wall.0)));
         if left > WRITE_LEASE + SKEW_MAX {
             self.distrusted.insert(node.clone(), now + DISTRUST);

@@ -34,6 +34,7 @@ mod replacements;
 mod replication;
 mod replications;
 mod responses;
+mod sent_writes;
 mod sessions;
 pub(super) mod strong;
 pub(super) mod trace;

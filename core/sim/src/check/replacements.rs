@@ -7,119 +7,24 @@
 //! A version is traced to its request by its value and its idempotency key. If several requests fit, as with deletes
 //! and retries, one of them must justify all that it replaced.
 
-use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;
 use alloc::vec::Vec;
-use core::time::Duration;
 
-use quorate_core::causality::{self, Dot, Timestamp, Version, VersionVector};
+use quorate_core::causality::{self, Dot, Version, VersionVector};
 use quorate_core::cluster_version::ClusterVersion;
 use quorate_core::config::Strategy;
-use quorate_core::id::{Key, RequestKey, Token};
-use quorate_core::request::{Operation, Request, Success};
-use quorate_core::time::Time;
+use quorate_core::id::Key;
+use quorate_core::request::Success;
 
 use super::checker::Checker;
 use super::invariant::Invariant;
 use super::oracle::{hash_of, violation};
-use super::rejections::Outcome;
+use super::sent_writes::{Sent, Standing};
 use crate::world::{Cluster, Host};
-
-/// In a run without an end, a request is forgotten this long after its outcome was known.
-const FORGOTTEN_AFTER: Duration = Duration::from_secs(10);
-
-/// The hash of a write's value, or `None` for a delete, and its idempotency key.
-type Signature = (Option<u64>, Option<RequestKey>);
-
-/// One attempt of a client to write.
-#[derive(Clone, Debug)]
-struct Sent {
-    signature: Signature,
-    context: Option<VersionVector>,
-    at: Time,
-    /// The time at which its client stopped waiting, and what it knew then.
-    end: Option<(Time, Outcome)>,
-    /// True if the cluster version promised that it does not take effect late.
-    is_guarded: bool,
-}
-
-/// A write that no decided write has replaced since it was decided itself. Only the oracle knows of proposals.
-#[derive(Clone, Debug)]
-struct Standing {
-    signature: Signature,
-    /// The earliest time at which it may have been sent.
-    sent_at: Time,
-    timestamp: Timestamp,
-    is_acknowledged: bool,
-}
-
-#[derive(Clone, Debug, Default)]
-struct Writes {
-    sent: BTreeMap<Token, Sent>,
-    standing: BTreeMap<Dot, Standing>,
-}
-
-/// The requests and the standing writes of each plain key.
-#[derive(Clone, Debug, Default)]
-pub(crate) struct Replacements(BTreeMap<Key, Writes>);
 
 /// Returns true if every running node has a cluster version that rejects late writes.
 pub(super) fn rejects_late_writes(cluster: &Cluster) -> bool {
     cluster.hosts().filter_map(Host::control).all(|node| node.cluster_version() >= ClusterVersion::KEPT_WRITES)
-}
-
-impl Sent {
-    /// Returns true if a write was sent after this attempt's client had stopped waiting.
-    fn had_ended_before(&self, other: &Standing) -> bool {
-        self.is_guarded && self.end.is_some_and(|(at, _)| at < other.sent_at)
-    }
-}
-
-impl Replacements {
-    pub(super) fn begin(&mut self, token: Token, request: &Request, at: Time, is_guarded: bool) {
-        let Operation::Write { value, context, request_key } = &request.operation else { return };
-        let signature = (value.value().map(hash_of), *request_key);
-        let context = context.as_deref().map(|text| causality::decode_unverified(text).unwrap_or_default());
-        let sent = Sent { signature, context, at, end: None, is_guarded };
-        self.0.entry(request.key.clone()).or_default().sent.insert(token, sent);
-    }
-
-    pub(crate) fn end(&mut self, key: &Key, token: Token, outcome: Outcome, now: Time) {
-        if let Some(sent) = self.0.get_mut(key).and_then(|writes| writes.sent.get_mut(&token)) {
-            sent.end = Some((now, outcome));
-        }
-    }
-
-    /// Records the dot with which an attempt was acknowledged.
-    pub(super) fn acknowledge(&mut self, key: &Key, token: Token, dot: Dot) {
-        let Some(Writes { sent, standing, .. }) = self.0.get_mut(key) else { return };
-        let (Some(sent), Some(standing)) = (sent.get(&token), standing.get_mut(&dot)) else { return };
-        standing.is_acknowledged = true;
-        // With an idempotency key, the dot may be that of an earlier attempt.
-        if sent.signature.1.is_none() {
-            standing.sent_at = sent.at;
-        }
-    }
-
-    /// Forgets old requests, in a run without an end.
-    pub(crate) fn settle(&mut self, now: Time) {
-        self.forget_ended(|at| at + FORGOTTEN_AFTER < now);
-    }
-
-    /// Forgets these keys, and the requests that ended before a time.
-    pub(super) fn prune(&mut self, gone: &BTreeSet<Key>, before: Time) {
-        self.0.retain(|key, _| !gone.contains(key));
-        self.forget_ended(|at| at < before);
-    }
-
-    /// Keeps the requests of unknown outcome, which may still explain a version.
-    fn forget_ended(&mut self, is_old: impl Fn(Time) -> bool) {
-        for writes in self.0.values_mut() {
-            writes
-                .sent
-                .retain(|_, sent| sent.end.is_none_or(|(at, outcome)| outcome == Outcome::Unknown || !is_old(at)));
-        }
-    }
 }
 
 /// Returns true if a node resolves the key by last-writer-wins. A layout can change that.

@@ -1,4 +1,4 @@
-//! What a context lets its next write do: replace siblings only after a merge, and never succeed in vain.
+//! What a context lets its next write do: replace siblings only after a merge, and never succeed without effect.
 
 use quorate::Client;
 use quorate::client::{ErrorKind, WriteOptions};

@@ -368,7 +368,7 @@ impl App {
         let stored = stored.filter(|value| crdt_type.is_some() && !value.bytes.is_empty());
         let (event_count, clocks) = self.log_operation(OperationKind::Put, key, stored, success);
         let StoredValue { ttl_s, deadline_ms, .. } = newest.map(response::expiry).unwrap_or_default();
-        // A context covers only what its response shows. One that covered nothing would let a delete succeed in vain.
+        // A context covers only what its response shows. One that covered nothing would let a delete succeed without effect.
         let context = if stored.is_some() || newest.is_none() {
             Some(success.context.as_str())
         } else if head.headers.contains_key(LAYOUT) {
