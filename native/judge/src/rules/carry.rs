@@ -1,6 +1,6 @@
 //! Shortens a judged history to what later rounds need, so that a run of any length takes bounded memory.
 
-use crate::history::{Action, Context, Faults, Kind, Operation, Outcome, Request, Stage};
+use crate::history::{Action, Context, Faults, Interface, Kind, Operation, Outcome, Request, Stage};
 
 /// Returns operations that leave the key as its last final read has found it.
 pub(crate) fn carry(kind: Kind, history: &[Operation], faults: &Faults) -> Vec<Operation> {
@@ -29,6 +29,10 @@ pub(crate) fn carry(kind: Kind, history: &[Operation], faults: &Faults) -> Vec<O
             carried.push(operation.clone());
         }
     }
+    // The delete or TTL that hides a sibling from the Redis port is not carried, so this read stands for it.
+    let is_on_redis = |read: &&Operation| read.stage == Stage::Final && read.request.interface == Interface::Redis;
+    let on_redis = history.iter().rfind(is_on_redis).filter(|_| kind == Kind::Own && !shown.is_empty());
+    carried.extend(on_redis.filter(|read| read.shown().is_some_and(<[_]>::is_empty)).cloned());
     for value in shown {
         match kind {
             Kind::Register => carried.push(restated(Action::Put(*value), Vec::new())),

@@ -302,3 +302,14 @@ fn a_later_round_is_judged_against_what_the_last_one_has_left() {
         bad(rule, kind, &later(&[]));
     }
 }
+
+#[test]
+fn a_later_round_lets_the_redis_port_hide_only_what_it_hid_before() {
+    let on_redis = |second, shown| Operation { stage: Stage::Final, ..get(second, shown).redis() };
+    for (before, expected) in [(&[][..], &[][..]), (&[1], &[Rule::LastWrite])] {
+        let round = [at(1, Put(1)), at(2, Delete).seeing(&[]), finally(&[1]), on_redis(END + 1, before)];
+        let mut later = carry(Kind::Own, &round, &Faults::default());
+        later.extend([Operation { stage: Stage::Final, ..get(2 * END, &[1]).strict() }, on_redis(2 * END + 1, &[])]);
+        assert_with(&Faults::default(), Kind::Own, &later, expected);
+    }
+}

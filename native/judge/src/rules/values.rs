@@ -163,9 +163,12 @@ pub(super) fn check_last_write(history: &[Operation], faults: &Faults, verdict: 
     let writes: Vec<&Operation> = history.iter().filter(|write| write.may_have_written()).collect();
     let Some(last) = writes.iter().rposition(|write| is_durable(write, faults)) else { return };
     let is_timed_right = writes.iter().all(|write| faults.clock_error(&write.span()).is_zero());
+    let was_hidden = history.iter().any(|read| {
+        read.stage == Stage::Carried && read.request.action == Action::Get && writes[last].end < read.start
+    });
     for read in history.iter().filter(|read| read.stage == Stage::Final) {
-        // Of siblings, the Redis port shows the newest by the nodes' clocks.
-        if read.request.interface == Interface::Redis && !is_timed_right {
+        // Of siblings, the Redis port shows the newest by the nodes' clocks. An earlier round has judged a hidden one.
+        if read.request.interface == Interface::Redis && (!is_timed_right || was_hidden) {
             continue;
         }
         let Some(shown) = read.shown() else { continue };
