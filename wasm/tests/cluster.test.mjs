@@ -149,7 +149,9 @@ test("a process that stands still answers nobody until it goes on", () => {
   cluster.run(1_000);
   assert.equal(cluster.view().operations.find(({ id }) => id === write).outcome, null);
   cluster.resume("A");
-  assert.equal(outcome(cluster, write), "written");
+  assert.equal(outcome(cluster, write).failed.code, "not_ready");
+  cluster.run(200);
+  assert.equal(outcome(cluster, cluster.put("A", "cart", "milk")), "written");
 });
 
 test("verdicts say what holds, what broke, and which operation shows it", () => {
