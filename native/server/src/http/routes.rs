@@ -33,6 +33,11 @@ const R: Parameter =
 const PR: Parameter = Parameter("pr", Kind::Quorum, "primary read quorum: owners that must respond");
 const W: Parameter =
     Parameter("w", Kind::Quorum, "write quorum: replicas that must store the write; defaults to the cluster's W");
+const WRITE_R: Parameter = Parameter(
+    "r",
+    Kind::Quorum,
+    "replicas that the read before the write needs; at most the cluster's R, and at most w",
+);
 const PW: Parameter = Parameter("pw", Kind::Quorum, "primary write quorum: owners that must store the write");
 const SLOPPY: Parameter = Parameter("sloppy", Kind::Flag, "false: strict quorum, which excludes fallback nodes");
 const REGIONS: Parameter =
@@ -55,8 +60,9 @@ const TTL_UNIT: Parameter =
     Parameter("ttl_unit", Kind::Text, "ms: every ttl_s in the request is in milliseconds; defaults to s");
 
 const READ: &[Parameter] = &[R, PR, SLOPPY, REGIONS, TIMEOUT];
-const PUT: &[Parameter] = &[W, PW, SLOPPY, REGIONS, TIMEOUT, TTL, MERGED, CONTEXT, IDEMPOTENCY];
+const PUT: &[Parameter] = &[WRITE_R, W, PW, SLOPPY, REGIONS, TIMEOUT, TTL, MERGED, CONTEXT, IDEMPOTENCY];
 const CHANGE: &[Parameter] = &[
+    WRITE_R,
     W,
     PW,
     SLOPPY,
@@ -69,9 +75,10 @@ const CHANGE: &[Parameter] = &[
         "a retry with the same key is not applied if its quorum saw the first attempt",
     ),
 ];
-const WRITE: &[Parameter] = &[W, PW, SLOPPY, REGIONS, TIMEOUT, MERGED, CONTEXT, IDEMPOTENCY];
+const WRITE: &[Parameter] = &[WRITE_R, W, PW, SLOPPY, REGIONS, TIMEOUT, MERGED, CONTEXT, IDEMPOTENCY];
 const DELETE_BY_KEY: &[Parameter] = &[
     Parameter("key", Kind::Text, "the key, unless it is in the body"),
+    WRITE_R,
     W,
     PW,
     SLOPPY,

@@ -80,3 +80,14 @@ fn a_response_about_a_key_can_be_sent_back() {
     assert_eq!(node.post("/kv/delete", &node.read("k").json()).status, 200);
     assert_eq!(node.read("k").status, 404);
 }
+
+#[test]
+fn a_write_accepts_an_r_that_its_read_meets_anyway() {
+    let cluster = Cluster::start(1, &[]);
+    for (query, status) in [("w=1&r=1", 200), ("r=2", 200), ("w=1&r=2", 400), ("r=all", 400)] {
+        let path = format!("/api/v1/data/key?{query}");
+        let response =
+            cluster.nodes[0].request("PUT", &path, &[("content-type", "application/json")], br#"{"value":1}"#);
+        assert_eq!(response.status, status, "{query}");
+    }
+}

@@ -152,7 +152,7 @@ pub(crate) async fn post(State(app): State<Arc<App>>, request: Request) -> Resul
     let (head, body) = request.into_parts();
     let key = key_in_path(&head.uri, PREFIX)?;
     check_key(&head.extensions, &key)?;
-    let options = RequestOptions::of_write(&Query::of(&head.uri)?, app.replication_factor())?;
+    let options = app.write_options(&Query::of(&head.uri)?)?;
     let body = app.read_whole_body(&head, body, CHANGE_BODY_BYTES_MAX).await?;
     let mut change = crdt::parse_change(&body)?;
     change.ttl_s = merge_option(options.ttl_s.map(Some), change.ttl_s, TTL_CONFLICT)?;
@@ -244,6 +244,24 @@ pub(crate) fn write_request(
 }
 
 impl App {
+    /// Parses the options of a single write. Many clients send `r` with every request, so it is accepted if the read
+    /// before a write meets it anyway.
+    fn write_options(&self, query: &Query) -> Result<RequestOptions, ApiError> {
+        let factor = self.replication_factor();
+        let options = RequestOptions::of_write(query, factor)?;
+        let Some(r) = query.primaries("r", factor)? else { return Ok(options) };
+        let mut most = self.runtime.replication.newest().r.get();
+        if let Some(Quorum::Count(w)) = options.quorum {
+            most = most.min(w);
+        }
+        if r > most {
+            return Err(ApiError::invalid(format!(
+                "r is {r}, but the read before this write may settle for {most}: omit r, or read first and send the context"
+            )));
+        }
+        Ok(options)
+    }
+
     /// Executes a write, and records its result in the metrics and logs.
     pub(crate) async fn execute(
         &self,
@@ -295,7 +313,7 @@ impl App {
         head: &Parts,
     ) -> Result<Response, ApiError> {
         check_key(&head.extensions, &key)?;
-        let mut options = RequestOptions::of_write(query, self.replication_factor())?;
+        let mut options = self.write_options(query)?;
         options.ttl_s = body_options.merge_ttl(options.ttl_s)?;
         if let Some(other) = body_options.key.filter(|other| other != key.as_str()) {
             return Err(ApiError::invalid(format!(
