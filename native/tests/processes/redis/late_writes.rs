@@ -68,7 +68,7 @@ fn simultaneous_increments_return_different_numbers(cluster: &Cluster) {
 fn a_node_that_wakes_rejects_the_writes_in_its_sockets(cluster: &Cluster) {
     let (paused, others) = follower(cluster);
     let other = others[0];
-    paused.signal("STOP");
+    paused.pause();
     let mut late = [
         send(paused.port, &http("PUT", "/api/v1/data/put", r#"{"value":1}"#)),
         send(paused.port, &http("DELETE", "/api/v1/data/deleted", "")),
@@ -102,7 +102,7 @@ fn a_node_that_wakes_rejects_the_writes_in_its_sockets(cluster: &Cluster) {
 
 fn a_client_gives_up_by_closing_its_connection_but_not_by_closing_it_at_once(cluster: &Cluster) {
     let (contacted, others) = follower(cluster);
-    others.iter().for_each(|node| node.signal("STOP"));
+    others.iter().for_each(|node| node.pause());
     let ports = [strong_port(contacted), eventual_port(contacted)];
     let mut impatient = ports.map(|port| send(port, &encode(&["INCRBY", "n", "10"])));
     let mut patient = ports.map(|port| send(port, &encode(&["INCR", "n"])));
