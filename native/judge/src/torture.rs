@@ -33,20 +33,6 @@ const ROLES: [(Role, f64); 16] = [
     (Role::Sharer, 1.0),
     (Role::Set, 0.5),
 ];
-const RULES: [Rule; 12] = [
-    Rule::Written,
-    Rule::Durable,
-    Rule::LastWrite,
-    Rule::Fresh,
-    Rule::Removed,
-    Rule::Expired,
-    Rule::Merged,
-    Rule::Counted,
-    Rule::Distinct,
-    Rule::Linearizable,
-    Rule::Lock,
-    Rule::Watch,
-];
 /// The time between two restarts of an upgrade, in which an operator would check the cluster's health.
 const RESTART_INTERVAL: Duration = Duration::from_secs(2);
 
@@ -97,7 +83,7 @@ pub(crate) fn run(options: &Options, binary: &Path, data: &Path, first_port: Opt
             break;
         }
     }
-    let mut rules = RULES.to_vec();
+    let mut rules = Rule::COMMON.to_vec();
     if options.older.is_some() {
         rules.push(Rule::Available);
     }

@@ -23,6 +23,22 @@ pub(crate) enum Rule {
 }
 
 impl Rule {
+    /// The rules that every run must cover.
+    pub(crate) const COMMON: [Self; 12] = [
+        Self::Written,
+        Self::Durable,
+        Self::LastWrite,
+        Self::Fresh,
+        Self::Removed,
+        Self::Expired,
+        Self::Merged,
+        Self::Counted,
+        Self::Distinct,
+        Self::Linearizable,
+        Self::Lock,
+        Self::Watch,
+    ];
+
     pub(crate) const fn sentence(self) -> &'static str {
         match self {
             Self::Written => "a read shows only values of writes that were not rejected",

@@ -63,21 +63,6 @@ const MIX: [(Role, f64); 18] = [
 ];
 /// The further clients of each region. Only the final reads use a producer's keys, so all others stay in one region.
 const FEED: [(Role, f64); 2] = [(Role::Producer, 5.0), (Role::Consumer, 1.0)];
-const RULES: [Rule; 13] = [
-    Rule::Written,
-    Rule::Durable,
-    Rule::LastWrite,
-    Rule::Fresh,
-    Rule::Removed,
-    Rule::Expired,
-    Rule::Merged,
-    Rule::Counted,
-    Rule::Distinct,
-    Rule::Linearizable,
-    Rule::Lock,
-    Rule::Watch,
-    Rule::Feed,
-];
 
 #[derive(Args)]
 pub(crate) struct Options {
@@ -97,7 +82,7 @@ pub(crate) fn run(options: &Options, binary: &Path, data: &Path, first_port: Opt
     add_clients(&mut clients, &FEED, remote);
     let mut run = Run { cluster, clients, judge: Judge::new(home.to_vec(), data), report: Report::default() };
     let windows = run.measure(options.length);
-    let conclusion = run.report.conclude(&RULES);
+    let conclusion = run.report.conclude(&[&Rule::COMMON[..], &[Rule::Feed]].concat());
     let windows = windows?;
     conclusion?;
     let (text, flatness) = flatness::judge(&window::series(&windows), options.length);
