@@ -2,7 +2,10 @@
 //! connections during a shortage of connections or memory.
 
 mod activity;
+mod close;
 mod presence;
+#[cfg(all(test, target_os = "linux"))]
+mod tests;
 
 use std::io;
 use std::net::SocketAddr;
@@ -13,9 +16,8 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures_util::stream::FuturesUnordered;
 use futures_util::{FutureExt as _, StreamExt as _};
-use quorate_core::limits::WRITE_LEASE;
 use quorate_storage::locked;
-use tokio::net::{TcpListener, TcpSocket, TcpStream};
+use tokio::net::{TcpListener, TcpSocket};
 use tokio::sync::{Notify, OwnedSemaphorePermit, Semaphore, mpsc, watch};
 use tokio::time::{Instant, timeout};
 
@@ -89,14 +91,13 @@ impl Listener {
     ) {
         // Every connection holds the sender.
         let (open, mut all_ended) = mpsc::channel::<()>(1);
-        let mut backlog_empty_at = Instant::now();
         loop {
             let permit = tokio::select! {
                 permit = self.acquire_slot() => permit,
                 () = stopped(&mut stop) => break,
             };
             let accepted = tokio::select! {
-                accepted = self.accept(&mut backlog_empty_at) => accepted,
+                accepted = self.socket.accept() => accepted,
                 () = stopped(&mut stop) => break,
             };
             match accepted.and_then(|(stream, address)| Ok((stream.local_addr()?, stream, address))) {
@@ -106,19 +107,14 @@ impl Listener {
                         (self.tls.clone(), needs_tls.clone(), serve.clone(), open.clone());
                     let presence = Presence::new();
                     let stream = ClientStream::new(stream, presence.clone());
-                    let has_queued = backlog_empty_at.elapsed() >= WRITE_LEASE;
                     // The set polls its one future only when that was woken, and not for each request.
                     let mut watching = FuturesUnordered::from_iter([stream.watch()]);
                     let task = async move {
                         let mut task = pin!(async move {
-                            if has_queued {
-                                stream.note_early_close().await;
-                            }
                             let Some(accepted) = establish(stream, tls, &needs_tls, &mut ends).await else { return };
                             serve(Connection { accepted, address, local_address, permit, ends }).await;
                         });
                         tokio::select! {
-                            // A request that arrives together with the close must be read first: it ends the silence.
                             biased;
                             () = &mut task => return,
                             _ = watching.next() => {}
@@ -135,16 +131,6 @@ impl Listener {
         }
         drop((self.socket, open));
         let _ = all_ended.recv().await;
-    }
-
-    /// Accepts a connection, and records when none was waiting for that.
-    async fn accept(&self, backlog_empty_at: &mut Instant) -> io::Result<(TcpStream, SocketAddr)> {
-        if let Some(waiting) = tokio::task::unconstrained(self.socket.accept()).now_or_never() {
-            return waiting;
-        }
-        let accepted = self.socket.accept().await;
-        *backlog_empty_at = Instant::now();
-        accepted
     }
 
     /// Waits for a free connection slot, and meanwhile asks idle connections to close.

@@ -1,7 +1,8 @@
 //! Whether the client of a connection still waits for its response.
 //!
 //! A client gives up by closing its connection. One that only closes its sending side, as `nc` does, looks the same, but
-//! does so as soon as it has sent its request. So a close counts only after a silence.
+//! does so as soon as it has sent its request. So a close counts only after a silence. The kernel measures that: to a node
+//! that was paused or overloaded, the request and the close seem to arrive together.
 
 use std::io::{self, IoSlice};
 use std::net::Shutdown;
@@ -9,12 +10,14 @@ use std::pin::Pin;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 use std::task::{Context, Poll, ready};
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use quorate_core::limits::WRITE_LEASE;
 use quorate_storage::locked;
 use tokio::io::{AsyncRead, AsyncWrite, Interest, ReadBuf};
 use tokio::net::TcpStream;
+
+use super::close::{TcpInfo, closed, is_known_closed};
 
 /// The number of clients that have given up, so that no state machine has to poll them.
 static DEPARTURES: AtomicU64 = AtomicU64::new(0);
@@ -26,6 +29,7 @@ tokio::task_local! {
 /// The state of one client.
 #[derive(Debug)]
 pub(crate) struct Presence {
+    has_closed: AtomicBool,
     has_given_up: AtomicBool,
     exchange: Mutex<Exchange>,
 }
@@ -35,16 +39,13 @@ pub(crate) struct Presence {
 struct Exchange {
     /// The time at which its first bytes were read.
     began: Instant,
-    /// The time at which bytes were last read or written.
-    active_at: Instant,
     has_response: bool,
 }
 
 impl Presence {
     pub(super) fn new() -> Arc<Self> {
-        let now = Instant::now();
-        let exchange = Exchange { began: now, active_at: now, has_response: true };
-        Arc::new(Self { has_given_up: AtomicBool::new(false), exchange: Mutex::new(exchange) })
+        let exchange = Mutex::new(Exchange { began: Instant::now(), has_response: true });
+        Arc::new(Self { has_closed: AtomicBool::new(false), has_given_up: AtomicBool::new(false), exchange })
     }
 
     /// Runs a connection with this as the current presence.
@@ -72,30 +73,26 @@ impl Presence {
     }
 
     fn note_read(&self) {
-        let now = Instant::now();
         let mut exchange = locked(&self.exchange);
         if exchange.has_response {
-            exchange.began = now;
+            *exchange = Exchange { began: Instant::now(), has_response: false };
         }
-        exchange.active_at = now;
-        exchange.has_response = false;
     }
 
     fn note_write(&self) {
-        let mut exchange = locked(&self.exchange);
-        exchange.active_at = Instant::now();
-        exchange.has_response = true;
+        locked(&self.exchange).has_response = true;
     }
 
-    fn note_close(&self) {
-        if locked(&self.exchange).active_at.elapsed() >= WRITE_LEASE {
-            self.give_up();
+    /// Records the client's close. Only the first call decides, because the silence keeps growing afterwards.
+    fn note_close(&self, socket: &TcpStream) {
+        if self.has_closed.swap(true, Ordering::AcqRel) {
+            return;
         }
-    }
-
-    fn give_up(&self) {
-        self.has_given_up.store(true, Ordering::Release);
-        DEPARTURES.fetch_add(1, Ordering::Release);
+        let silence = TcpInfo::of(socket).map_or_else(|| self.request_began().elapsed(), |info| info.silence);
+        if silence >= WRITE_LEASE {
+            self.has_given_up.store(true, Ordering::Release);
+            DEPARTURES.fetch_add(1, Ordering::Release);
+        }
     }
 }
 
@@ -109,19 +106,15 @@ pub(super) struct ClientStream {
 
 impl ClientStream {
     pub(super) fn new(socket: TcpStream, presence: Arc<Presence>) -> Self {
+        // The runtime reads a new socket before it has polled it for a close.
+        if TcpInfo::of(&socket).is_some_and(|info| info.is_closed) {
+            presence.note_close(&socket);
+        }
         Self { socket: Arc::new(socket), presence }
     }
 
     pub(super) fn socket(&self) -> &TcpStream {
         &self.socket
-    }
-
-    /// Counts a close that has already arrived as giving up. The silence before it passed in the accept queue.
-    pub(super) async fn note_early_close(&self) {
-        // Any timeout gives the runtime a turn to poll the new socket.
-        if tokio::time::timeout(Duration::from_millis(1), closed(&self.socket)).await.is_ok() {
-            self.presence.give_up();
-        }
     }
 
     /// Returns a future that waits for the client's close, and records it. It keeps the socket open.
@@ -130,7 +123,7 @@ impl ClientStream {
         let presence = self.presence.clone();
         async move {
             closed(&socket).await;
-            presence.note_close();
+            presence.note_close(&socket);
         }
     }
 
@@ -163,21 +156,6 @@ impl ClientStream {
     }
 }
 
-/// Returns once the client has closed its side, even if unread bytes precede that.
-#[cfg(target_os = "linux")]
-async fn closed(socket: &TcpStream) {
-    // The socket is not registered for urgent data, so only a close is reported.
-    let _ = socket.ready(Interest::PRIORITY).await;
-}
-
-/// Returns once the client has closed its side. Here, only polling shows that behind unread bytes.
-#[cfg(not(target_os = "linux"))]
-async fn closed(socket: &TcpStream) {
-    while socket.ready(Interest::READABLE).await.is_ok_and(|ready| !ready.is_read_closed()) {
-        tokio::time::sleep(WRITE_LEASE / 10).await;
-    }
-}
-
 impl AsyncRead for ClientStream {
     fn poll_read(self: Pin<&mut Self>, context: &mut Context<'_>, buffer: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
         loop {
@@ -186,6 +164,10 @@ impl AsyncRead for ClientStream {
                 Ok(0) => return Poll::Ready(Ok(())),
                 Ok(_) => {
                     self.presence.note_read();
+                    // A close behind these bytes must be known before their request is executed.
+                    if is_known_closed(&self.socket) {
+                        self.presence.note_close(&self.socket);
+                    }
                     return Poll::Ready(Ok(()));
                 }
                 Err(error) if error.kind() == io::ErrorKind::WouldBlock => {}
