@@ -35,6 +35,8 @@ pub(crate) enum Kind {
     Followed,
     Counter,
     Set,
+    /// A map whose fields are used like the members of a set. Each has its name as its value.
+    Map,
     /// A strong key.
     Register,
     /// A strong key with a TTL, which is written only if it is absent.

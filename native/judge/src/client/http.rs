@@ -89,10 +89,12 @@ fn query(request: &Request, is_merged: bool) -> String {
 
 /// Returns the method of a request for an eventual key, and its body.
 fn method_and_body(request: &Request) -> (&'static str, Json) {
+    let is_map = request.key.kind == Kind::Map;
     let (method, mut body) = match request.action {
         Action::Put(value) => ("PUT", json!({"value": json_of(&request.key, value)})),
         Action::Delete => ("DELETE", Json::Null),
         Action::Add(amount) => ("POST", json!({"add": amount})),
+        Action::Insert(field) if is_map => ("POST", json!({"set": {field.to_string(): field.to_string()}})),
         Action::Insert(member) => ("POST", json!({"insert": [member.to_string()]})),
         Action::Remove(member) => ("POST", json!({"remove": [member.to_string()]})),
         Action::Expire => ("POST", Json::Null),
@@ -190,6 +192,9 @@ pub(super) fn values(key: &Key, shown: &Json) -> Vec<Value> {
         Json::Null => Vec::new(),
         Json::Array(members) if key.kind == Kind::Set => {
             members.iter().map(|member| value_of(key, member.as_str().unwrap_or_default())).collect()
+        }
+        Json::Object(fields) if key.kind == Kind::Map => {
+            fields.values().map(|value| value_of(key, value.as_str().unwrap_or_default())).collect()
         }
         value => vec![value_of(key, &value.to_string())],
     }

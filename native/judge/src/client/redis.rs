@@ -30,11 +30,14 @@ fn command(request: &Request) -> Vec<String> {
     let key = request.key.to_string();
     let text = |value| text_of(&request.key, value);
     let seconds = request.ttl.map(|ttl| ttl.as_secs().to_string());
+    let is_map = request.key.kind == Kind::Map;
     let (name, arguments) = match (&request.action, seconds) {
         (Action::Put(value), None) => ("SET", vec![key, text(*value)]),
         (Action::Put(value), Some(seconds)) => ("SET", vec![key, text(*value), "EX".into(), seconds]),
         (Action::Delete, _) => ("DEL", vec![key]),
         (Action::Add(amount), _) => ("INCRBY", vec![key, amount.to_string()]),
+        (Action::Insert(field), _) if is_map => ("HSET", vec![key, text(*field), text(*field)]),
+        (Action::Remove(field), _) if is_map => ("HDEL", vec![key, text(*field)]),
         (Action::Insert(member), _) => ("SADD", vec![key, text(*member)]),
         (Action::Remove(member), _) => ("SREM", vec![key, text(*member)]),
         (Action::Expire, seconds) => ("EXPIRE", vec![key, seconds.unwrap_or_default()]),
@@ -45,9 +48,11 @@ fn command(request: &Request) -> Vec<String> {
             let [from, to] = [from, to].map(|value| value.map(text).unwrap_or_default());
             ("EVAL", vec![SWAP.into(), "1".into(), key, from, to])
         }
-        (Action::Get | Action::Follow, _) => {
-            (if request.key.kind == Kind::Set { "SMEMBERS" } else { "GET" }, vec![key])
-        }
+        (Action::Get | Action::Follow, _) => match request.key.kind {
+            Kind::Set => ("SMEMBERS", vec![key]),
+            Kind::Map => ("HVALS", vec![key]),
+            _ => ("GET", vec![key]),
+        },
     };
     [vec![name.to_owned()], arguments].concat()
 }

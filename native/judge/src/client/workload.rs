@@ -144,7 +144,7 @@ impl Client {
                 self.use_value(key);
             }
             Role::Counter => self.count(),
-            Role::Set => self.change_set(),
+            Role::Set => self.change_collection(),
             Role::Strong => self.use_strong_key(),
             Role::Locker => self.lock(),
             Role::Watcher => self.increment_and_watch(),
@@ -240,8 +240,9 @@ impl Client {
         }
     }
 
-    fn change_set(&mut self) {
-        let mut key = self.shared_key(Kind::Set, COLLECTION_FOR);
+    fn change_collection(&mut self) {
+        let kind = self.pick(&[Kind::Set, Kind::Map]);
+        let mut key = self.shared_key(kind, COLLECTION_FOR);
         let expires = !self.plan.is_mixed && self.rng.random_ratio(1, 3);
         if expires {
             key.name += "-expiring";

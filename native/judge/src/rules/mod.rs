@@ -23,7 +23,7 @@ use crate::history::{Faults, Kind, Operation};
 pub(crate) fn judge(kind: Kind, history: &[Operation], faults: &Faults) -> Verdict {
     let mut verdict = Verdict::default();
     match kind {
-        Kind::Shared | Kind::Large | Kind::Set => values::check(history, faults, &mut verdict),
+        Kind::Shared | Kind::Large | Kind::Set | Kind::Map => values::check(history, faults, &mut verdict),
         Kind::Own => {
             values::check(history, faults, &mut verdict);
             values::check_last_write(history, faults, &mut verdict);

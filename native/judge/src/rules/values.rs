@@ -1,4 +1,4 @@
-//! The rules for the plain values of eventual keys, and for the members of sets.
+//! The rules for the plain values of eventual keys, and for the members of sets and maps.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;

@@ -46,7 +46,7 @@ pub(super) fn may_have_expired(
         let error = faults.clock_error(&write.span()) + error_of_observer(observer, faults);
         return write.start + ttl <= observer.end + error;
     }
-    // Only sets get their TTL from another request.
+    // Only sets and maps get their TTL from another request.
     if !matches!(write.request.action, Action::Insert(_)) {
         return false;
     }
