@@ -44,11 +44,6 @@ impl Replications {
         }
     }
 
-    /// Returns true unless `r` is below the cluster's R. A layout change fences only the read quorums of the cluster.
-    pub(super) fn is_full_read_quorum(&self, r: Option<u8>, success: &Success) -> bool {
-        r.is_none_or(|r| self.active(success).all(|replication| r >= replication.r.get()))
-    }
-
     /// Returns the smallest write quorum that gives R + W > N with a read that asked for `r`. The write may be from any
     /// earlier layout, so N is the largest so far.
     pub(super) fn overlapping_write_quorum(&self, r: Option<u8>, success: &Success) -> u8 {

@@ -150,11 +150,10 @@ impl Checker {
         let strict = self.overlapping() && !is_sloppy && !is_abandoned;
         let read =
             ReadResult { key, set: &success.set, strict, region: quorum_region(cluster, open), before: open.before };
-        // If a write and a later read are both strict, R + W > N, `w` is at least the cluster's W and `r` at least its
-        // R, the read sees that write or a later one.
+        // If a write and a later read are both strict, R + W > N, and the write's `w` is at least the cluster's W, the
+        // read sees that write or a later one.
         let least_w = self.replications.overlapping_write_quorum(open.call.options.quorum, success);
-        let has_full_quorum = self.replications.is_full_read_quorum(open.call.options.quorum, success);
-        let requested = ReadResult { strict: open.call.options.strict && has_full_quorum, ..read };
+        let requested = ReadResult { strict: open.call.options.strict, ..read };
         let broken = self.oracle.check_requested_quorums(now, requested, least_w, forgotten);
         let broken = broken.filter(|_| !self.excuses.excuse(key, &[(Exemption::RemovedNode, is_abandoned)]));
         // Other requests are held to the same whenever the cluster's quorums of owners have in fact responded.

@@ -35,7 +35,13 @@ pub(super) struct Requirements {
 impl Requirements {
     /// Returns the number of votes needed under a layout with this replication.
     pub(super) fn votes_under(self, Replication { r, w, .. }: Replication) -> u8 {
-        self.votes.unwrap_or_else(|| if self.kind == RoundKind::Write { w.get() } else { r.get() })
+        match (self.kind, self.votes) {
+            (RoundKind::Write, None) => w.get(),
+            (RoundKind::Read | RoundKind::ReadBeforeWrite, None) => r.get(),
+            // A rebalancing fences only quorums of R. Fewer owners may have missed it, and every write since.
+            (RoundKind::Read, Some(votes)) if !self.sloppy => votes.max(r.get()),
+            (_, Some(votes)) => votes,
+        }
     }
 }
 

@@ -444,6 +444,17 @@ fn a_lone_owner_accepts_puts_with_w_1_but_no_delete_without_a_context() {
 }
 
 #[test]
+fn a_strict_read_waits_for_the_clusters_r_even_if_it_asks_for_fewer() {
+    let (mut cluster, key) = start(&["a", "b", "c"]);
+    check(&mut cluster, put(&key, "1"), "1 by a, b, c");
+    cluster.down(&["b", "c"]);
+    let strict = Request { sloppy: false, ..of(1, get(&key)) };
+    assert_eq!(describe(&cluster.send_request("a", strict)), "quorum_not_met by a; failed b, c");
+    let from_an_owner = Request { primaries: Some(1), ..of(1, get(&key)) };
+    assert_eq!(describe(&cluster.send_request("a", from_an_owner)), "1 by a; failed b, c");
+}
+
+#[test]
 fn a_put_with_w_1_replaces_what_a_read_quorum_holds_while_that_responds() {
     let (mut cluster, key) = start(&["a", "b", "c"]);
     cluster.silent(&["a"]);
