@@ -29,7 +29,7 @@ impl<S: Storage> Coordinator<'_, S> {
     /// Returns the circumstances of a write to this set.
     pub(super) fn rules(&self, set: &SiblingSet) -> Rules {
         let (context, slice) = (&self.context, self.position().slice());
-        let (now, has_scopes) = (context.clocks.corrected(context.effects.now), context.has_scopes());
+        let (now, has_scopes) = (context.expiry_clock(), context.has_scopes());
         let confirmed = match self.operation.confirmation {
             Confirmation::Complete(passed) => passed,
             _ if !has_scopes || context.decides_alone(slice) => now,

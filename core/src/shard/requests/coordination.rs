@@ -176,10 +176,18 @@ pub(super) struct Forwarded {
     pub(super) retry: Retry,
     /// The error from one node, held back while another may still succeed.
     pub(super) deferred_error: Option<RequestError>,
-    /// True if it went to the owner that orders the changes of its key.
-    pub(super) is_for_order: bool,
-    /// True while no node has held a lease for the write, so that it has not taken effect.
-    pub(super) is_withheld: bool,
+    pub(super) purpose: Purpose,
+}
+
+/// Why a request was forwarded.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Purpose {
+    /// This node cannot coordinate it.
+    Ownership,
+    /// Another owner orders the changes of its key. None has held its lease, so it has not taken effect.
+    OrderWithheld,
+    /// That owner has got the lease.
+    OrderGranted,
 }
 
 impl Forwarded {

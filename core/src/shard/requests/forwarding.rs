@@ -16,7 +16,7 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use core::time::Duration;
 
-use super::coordination::{CombinedChange, Coordination, Forwarded, Origin, Stage};
+use super::coordination::{CombinedChange, Coordination, Forwarded, Origin, Purpose, Stage};
 use super::coordinator::Coordinator;
 use super::forwarded_writes::{Arrival, Idempotence, Lookup};
 use super::quorum::Reach;
@@ -102,10 +102,10 @@ impl<S: Storage> Coordinator<'_, S> {
             let reason = String::from("no owner of the key can be reached");
             return self.end(Err(RequestError::NotReady { reason }));
         };
-        self.begin_forwarding(to);
+        self.begin_forwarding(to, Purpose::Ownership);
     }
 
-    pub(super) fn begin_forwarding(&mut self, to: NodeId) {
+    pub(super) fn begin_forwarding(&mut self, to: NodeId, purpose: Purpose) {
         let now = self.context.effects.now;
         let transfer_time = self.transfer_time();
         let hedge_delay = match self.operation.request.kind() {
@@ -120,8 +120,7 @@ impl<S: Storage> Coordinator<'_, S> {
             hedge_at: hedge_delay.map(|hedge_delay| now + hedge_delay + transfer_time),
             retry: Retry::new(now, FORWARD_RETRY, transfer_time),
             deferred_error: None,
-            is_for_order: false,
-            is_withheld: false,
+            purpose,
         };
         self.operation.stage = Stage::Forwarded(Box::new(forwarded));
         self.forward_to(to);
@@ -181,7 +180,7 @@ impl<S: Storage> Coordinator<'_, S> {
         match reply {
             // The order is not worth a failure that this node may not have.
             Err(RequestError::NotReady { .. } | RequestError::Abandoned)
-                if forwarded.is_for_order && !self.operation.lease.is_revoked() =>
+                if forwarded.purpose != Purpose::Ownership && !self.operation.lease.is_revoked() =>
             {
                 self.take_back();
             }
@@ -223,7 +222,7 @@ impl<S: Storage> Coordinator<'_, S> {
         let (down, now, is_idempotent) = (&self.routing.down, self.context.effects.now, self.is_idempotent());
         let Stage::Forwarded(forwarded) = &mut self.operation.stage else { return };
         let is_overdue = forwarded.retry.at <= now || forwarded.awaiting.iter().all(|node| down.contains(node));
-        if forwarded.is_withheld && is_overdue {
+        if forwarded.purpose == Purpose::OrderWithheld && is_overdue {
             return self.take_back();
         }
         if !is_idempotent && forwarded.tried.values().all(|sent_at| now < *sent_at + FORWARD_RETRY) {

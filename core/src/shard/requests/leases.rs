@@ -6,7 +6,7 @@ use core::time::Duration;
 use core::{iter, mem};
 
 use super::Requests;
-use super::coordination::{CombinedChange, Coordination, Origin, Renewing, Stage};
+use super::coordination::{CombinedChange, Coordination, Origin, Purpose, Renewing, Stage};
 use super::coordinator::Coordinator;
 use crate::causality::{SiblingSet, VersionVector};
 use crate::error::RequestError;
@@ -53,7 +53,9 @@ impl Requests {
     pub(in crate::shard) fn renew_lease(&mut self, id: RequestId, now: Time) -> Option<Duration> {
         let operation = self.operations.get_mut(&id).filter(|operation| operation.lease.has_waiting_client())?;
         let Stage::Forwarded(forwarded) = &mut operation.stage else { return None };
-        forwarded.is_withheld = false;
+        if forwarded.purpose == Purpose::OrderWithheld {
+            forwarded.purpose = Purpose::OrderGranted;
+        }
         Some(operation.deadline.since(now)).filter(|left| !left.is_zero())
     }
 

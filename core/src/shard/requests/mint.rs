@@ -123,7 +123,7 @@ impl<S: Storage> Coordinator<'_, S> {
         let expired_at = self.operation.context.as_ref().and_then(|context| context.expired_at);
         if set.has_parts() || expired_at.is_some() {
             // With a clock that is behind, the value would seem to overlap an expired counter, and extend it.
-            let now = self.context.clocks.corrected(self.context.effects.now);
+            let now = self.context.expiry_clock();
             let expired_at = expired_at.filter(|at| *at <= now.after(limits::CLOCK_DRIFT_MAX)).unwrap_or_default();
             timestamp.wall_ms = timestamp.wall_ms.max(now.max(expired_at).0);
             // A TTL that stays must not apply to the value, however far ahead its writer's clock was.
@@ -165,7 +165,7 @@ impl<S: Storage> Coordinator<'_, S> {
         let mut timestamp = self.shared.clock.now(self.context.wall_now());
         if *value == Content::Deleted {
             // With a clock that is behind, the tombstone would immediately be old enough for garbage collection.
-            timestamp.wall_ms = timestamp.wall_ms.max(self.context.clocks.corrected(self.context.effects.now).0);
+            timestamp.wall_ms = timestamp.wall_ms.max(self.context.expiry_clock().0);
         }
         timestamp
     }

@@ -7,7 +7,7 @@
 
 use alloc::boxed::Box;
 
-use super::coordination::{Coordination, Origin, Stage};
+use super::coordination::{Coordination, Origin, Purpose, Stage};
 use super::coordinator::Coordinator;
 use super::forwarding::UNRESPONSIVE_PENALTY;
 use super::quorum::Reach;
@@ -39,11 +39,7 @@ impl<S: Storage> Coordinator<'_, S> {
 
     pub(super) fn forward_for_order(&mut self, owner: NodeId) {
         self.operation.lease.expire();
-        self.begin_forwarding(owner);
-        if let Stage::Forwarded(forwarded) = &mut self.operation.stage {
-            forwarded.is_for_order = true;
-            forwarded.is_withheld = true;
-        }
+        self.begin_forwarding(owner, Purpose::OrderWithheld);
     }
 
     /// Routes a forwarded change again, which has not taken effect. Under a new id, it has no lease that the owners

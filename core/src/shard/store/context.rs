@@ -211,7 +211,7 @@ impl<S: Storage> Context<S> {
         if self.lacks_other_clocks() || self.compares_clocks() && self.is_clock_unchecked_globally() {
             set.limit_requests();
         } else {
-            set.forget_requests(self.clocks.corrected(self.effects.now), self.start.config.repair.request_memory);
+            set.forget_requests(self.expiry_clock(), self.start.config.repair.request_memory);
         }
     }
 

@@ -48,7 +48,7 @@ impl<S: Storage> Context<S> {
 
     /// Returns the slice's latest horizon that the local clock, or the median of the members' clocks, has passed.
     pub(in crate::shard) fn passed_horizon(&self, slice: Slice) -> WallTime {
-        self.horizon_passed_at(slice, self.wall_now().max(self.clocks.corrected(self.effects.now)))
+        self.horizon_passed_at(slice, self.wall_now().max(self.expiry_clock()))
     }
 
     /// Returns the slice's latest horizon that is not after `now`.
