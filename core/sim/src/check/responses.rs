@@ -58,10 +58,19 @@ impl Checker {
         let shown =
             ReadResult { key, set: &success.set, strict, region: quorum_region(cluster, open), before: open.before };
         let slice = Position::of(key).slice();
-        if let Some(missed) = self.oracle.check_read(cluster.now, shown, |dot| cluster.has_forgotten(slice, dot)) {
+        let exemptions = [(Exemption::SloppyQuorum, self.is_put_below_r(open))];
+        if let Some(missed) = self.oracle.check_read(cluster.now, shown, |dot| cluster.has_forgotten(slice, dot))
+            && !self.excuses.excuse(key, &exemptions)
+        {
             let detail = format!("a delete or a write with a TTL was acknowledged and left a value: {}", missed.detail);
             self.report([Violation { invariant: Invariant::DeletedStaysDeleted, detail, ..missed }]);
         }
+    }
+
+    /// Returns true for a put that has asked to be accepted by fewer owners than a read needs. It cannot see the others.
+    fn is_put_below_r(&self, open: &Attempt) -> bool {
+        let is_below_r = |w| self.replications.all().any(|quorums| w < quorums.r.get());
+        open.call.kind() == OperationKind::Put && open.call.options.quorum.is_some_and(is_below_r)
     }
 
     /// Checks that a write without a context or fallbacks has replaced every strict write acknowledged before it began.
@@ -70,11 +79,8 @@ impl Checker {
             open.call.operation,
             ClientOperation::Delete { informed: false, .. } | ClientOperation::Put { informed: false, .. }
         );
-        let is_put = open.call.kind() == OperationKind::Put;
-        let is_below_r = |w| self.replications.all().any(|quorums| w < quorums.r.get());
-        let has_small_quorum = is_put && open.call.options.quorum.is_some_and(is_below_r);
         let exemptions = [
-            (Exemption::SloppyQuorum, !success.answers.stand_ins.is_empty() || has_small_quorum),
+            (Exemption::SloppyQuorum, !success.answers.stand_ins.is_empty() || self.is_put_below_r(open)),
             (Exemption::Retry, self.is_earlier_attempt(cluster, open, success)),
         ];
         let (key, strict) = (open.call.key(), is_blind && self.overlapping());
