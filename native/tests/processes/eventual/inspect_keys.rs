@@ -6,6 +6,17 @@ use serde_json::{Value, json};
 
 use crate::support::{Cluster, wait_until};
 
+/// Returns the keys of all pages. On a busy machine, a page ends early.
+fn whole_listing(node: &crate::support::Node, path: &str) -> Value {
+    let mut page = node.get(path).json();
+    let mut keys = Vec::new();
+    loop {
+        keys.append(page["keys"].as_array_mut().expect("a page"));
+        let Some(after) = page["after"].as_str() else { return keys.into() };
+        page = node.get(&format!("{path}&after={after}")).json();
+    }
+}
+
 #[test]
 fn a_summary_describes_values_without_returning_them() {
     let cluster = Cluster::settled(1);
@@ -15,7 +26,7 @@ fn a_summary_describes_values_without_returning_them() {
         wait_until("the write succeeds", || {
             node.request("PUT", &path, &[("Content-Type", "image/png")], &[0xff; 5_000]).status == 200
         });
-        let mut listed = node.get(&format!("/api/v1/{list}prefix=im")).json()["keys"].take();
+        let mut listed = whole_listing(node, &format!("/api/v1/{list}prefix=im"));
         assert!(listed[0]["ttl_s"].take().as_u64().is_some_and(|left| left > 3_000), "{list}");
         let expected =
             json!({ "key": "image", "value_count": 1, "bytes": 5_000, "content_type": "image/png", "ttl_s": null });
@@ -25,7 +36,7 @@ fn a_summary_describes_values_without_returning_them() {
     for value in [1, 22] {
         node.put("cart", &json!({ "value": value, "context": context }));
     }
-    let cart = node.get("/api/v1/keys?summary=true&prefix=cart").json()["keys"][0].take();
+    let cart = whole_listing(node, "/api/v1/keys?summary=true&prefix=cart")[0].take();
     assert_eq!((&cart["value_count"], &cart["bytes"]), (&json!(2), &json!(3)));
     assert_eq!(node.get("/api/v1/keys?summary=true&values=true").status, 400);
 }
