@@ -4,6 +4,7 @@
 mod activity;
 mod close;
 mod presence;
+mod stream;
 #[cfg(all(test, target_os = "linux"))]
 mod tests;
 
@@ -24,8 +25,8 @@ use tokio::time::{Instant, timeout};
 pub(crate) use self::activity::Activity;
 #[cfg(test)]
 pub(crate) use self::activity::IDLE_MIN;
-use self::presence::ClientStream;
-pub(crate) use self::presence::Presence;
+pub(crate) use self::presence::{PendingWrite, Presence};
+use self::stream::ClientStream;
 use crate::limits::{BACKLOG, CLIENT_MEMORY_DEFAULT, Shares};
 use crate::memory::{Account, Memory, SHORTAGE_INTERVAL};
 use crate::security::tls::{Accepted, Tls};
@@ -108,13 +109,14 @@ impl Listener {
                     let presence = Presence::new();
                     let stream = ClientStream::new(stream, presence.clone());
                     // The set polls its one future only when that was woken, and not for each request.
-                    let mut watching = FuturesUnordered::from_iter([stream.watch()]);
+                    let mut watching = FuturesUnordered::from_iter([stream.watch(self.memory())]);
                     let task = async move {
                         let mut task = pin!(async move {
                             let Some(accepted) = establish(stream, tls, &needs_tls, &mut ends).await else { return };
                             serve(Connection { accepted, address, local_address, permit, ends }).await;
                         });
                         tokio::select! {
+                            // The protocol reads first, so that only what it leaves is read ahead.
                             biased;
                             () = &mut task => return,
                             _ = watching.next() => {}

@@ -1,23 +1,20 @@
 //! Whether the client of a connection still waits for its response.
 //!
 //! A client gives up by closing its connection. One that only closes its sending side, as `nc` does, looks the same, but
-//! does so as soon as it has sent its request. So a close counts only after a silence. The kernel measures that: to a node
-//! that was paused or overloaded, the request and the close seem to arrive together.
+//! does so as soon as it has sent its request. So a close counts only if the client has waited before it: for a write that
+//! this node is executing, or for a request that was still in the socket.
 
-use std::io::{self, IoSlice};
-use std::net::Shutdown;
-use std::pin::Pin;
+use std::collections::VecDeque;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Arc, Mutex};
-use std::task::{Context, Poll, ready};
-use std::time::Instant;
+use std::sync::{Arc, Mutex, Weak};
+use std::time::{Duration, Instant};
 
 use quorate_core::limits::WRITE_LEASE;
 use quorate_storage::locked;
-use tokio::io::{AsyncRead, AsyncWrite, Interest, ReadBuf};
-use tokio::net::TcpStream;
+use tokio::sync::Notify;
 
-use super::close::{TcpInfo, closed, is_known_closed};
+/// The time since a client's last bytes after which its close counts even if they are unread.
+const SILENCE_MIN: Duration = Duration::from_millis(250);
 
 /// The number of clients that have given up, so that no state machine has to poll them.
 static DEPARTURES: AtomicU64 = AtomicU64::new(0);
@@ -29,23 +26,65 @@ tokio::task_local! {
 /// The state of one client.
 #[derive(Debug)]
 pub(crate) struct Presence {
-    has_closed: AtomicBool,
     has_given_up: AtomicBool,
-    exchange: Mutex<Exchange>,
+    state: Mutex<State>,
+    /// Notified when a write begins.
+    writing: Notify,
 }
 
-/// A request, or a pipeline of them, and the responses.
 #[derive(Debug)]
-struct Exchange {
-    /// The time at which its first bytes were read.
+struct State {
+    opened_at: Instant,
+    has_closed: bool,
+    /// The time at which the first bytes since the last response were read.
+    request_began: Option<Instant>,
+    /// The time at which the previous request began, whose pipeline may still be executing.
+    previous_began: Instant,
+    /// The writes in progress, oldest first, among some that have ended.
+    writes: VecDeque<Weak<PendingWrite>>,
+    /// The last time at which this node began to read a backlog. Until then, it could not have seen the close of `nc`.
+    backlog_read_at: Instant,
+}
+
+impl State {
+    fn oldest_write(&mut self) -> Option<Instant> {
+        while let Some(write) = self.writes.front() {
+            if let Some(write) = write.upgrade() {
+                return Some(write.began);
+            }
+            self.writes.pop_front();
+        }
+        None
+    }
+}
+
+/// A write of a client. It is in progress until it is dropped.
+#[derive(Debug)]
+pub(crate) struct PendingWrite {
+    presence: Arc<Presence>,
     began: Instant,
-    has_response: bool,
+    /// The time since which this node would have noticed if the client had given up, unless it was paused.
+    pub(crate) watched_since: Instant,
+}
+
+impl PendingWrite {
+    pub(crate) fn is_given_up(&self) -> bool {
+        self.presence.has_given_up.load(Ordering::Acquire)
+    }
 }
 
 impl Presence {
     pub(super) fn new() -> Arc<Self> {
-        let exchange = Mutex::new(Exchange { began: Instant::now(), has_response: true });
-        Arc::new(Self { has_closed: AtomicBool::new(false), has_given_up: AtomicBool::new(false), exchange })
+        let now = Instant::now();
+        let state = State {
+            opened_at: now,
+            has_closed: false,
+            request_began: None,
+            previous_began: now,
+            writes: VecDeque::new(),
+            backlog_read_at: now,
+        };
+        Arc::new(Self { has_given_up: AtomicBool::new(false), state: Mutex::new(state), writing: Notify::new() })
     }
 
     /// Runs a connection with this as the current presence.
@@ -53,9 +92,19 @@ impl Presence {
         CURRENT.scope(self, connection)
     }
 
-    /// Returns the presence of the calling task's client, if it has one.
-    pub(crate) fn current() -> Option<Arc<Self>> {
-        CURRENT.try_with(Arc::clone).ok()
+    /// Begins a write of the calling task's client, if it has one.
+    pub(crate) fn begin_write() -> Option<Arc<PendingWrite>> {
+        let presence = CURRENT.try_with(Arc::clone).ok()?;
+        let mut state = locked(&presence.state);
+        // A close that was found after a pause may have been sent at any time during it.
+        let watched_since =
+            if state.has_closed { state.opened_at } else { state.request_began.unwrap_or(state.previous_began) };
+        let write = Arc::new(PendingWrite { presence: presence.clone(), began: Instant::now(), watched_since });
+        if state.oldest_write().is_none() {
+            presence.writing.notify_one();
+        }
+        state.writes.push_back(Arc::downgrade(&write));
+        Some(write)
     }
 
     /// Returns a number that grows whenever a client gives up.
@@ -63,142 +112,51 @@ impl Presence {
         DEPARTURES.load(Ordering::Acquire)
     }
 
-    pub(crate) fn has_given_up(&self) -> bool {
-        self.has_given_up.load(Ordering::Acquire)
+    /// Returns the time at which the oldest write in progress began.
+    pub(super) fn oldest_write(&self) -> Option<Instant> {
+        locked(&self.state).oldest_write()
     }
 
-    /// Returns the time at which this node began to read the client's current request.
-    pub(crate) fn request_began(&self) -> Instant {
-        locked(&self.exchange).began
-    }
-
-    fn note_read(&self) {
-        let mut exchange = locked(&self.exchange);
-        if exchange.has_response {
-            *exchange = Exchange { began: Instant::now(), has_response: false };
+    /// Returns once a write has been in progress for so long that a close would count. Returns the time at which it began.
+    pub(super) async fn until_stalled(&self) -> Instant {
+        loop {
+            match self.oldest_write() {
+                Some(began) if began.elapsed() >= WRITE_LEASE => return began,
+                Some(began) => tokio::time::sleep(WRITE_LEASE.saturating_sub(began.elapsed())).await,
+                None => {
+                    self.writing.notified().await;
+                    // Most writes end at once. This wakes a busy connection only once for all of them.
+                    tokio::time::sleep(WRITE_LEASE / 2).await;
+                }
+            }
         }
     }
 
-    fn note_write(&self) {
-        locked(&self.exchange).has_response = true;
+    pub(super) fn note_read(&self) {
+        locked(&self.state).request_began.get_or_insert_with(Instant::now);
     }
 
-    /// Records the client's close. Only the first call decides, because the silence keeps growing afterwards.
-    fn note_close(&self, socket: &TcpStream) {
-        if self.has_closed.swap(true, Ordering::AcqRel) {
+    pub(super) fn note_response(&self) {
+        let mut state = locked(&self.state);
+        state.previous_began = state.request_began.take().unwrap_or(state.previous_began);
+    }
+
+    pub(super) fn note_backlog(&self) {
+        locked(&self.state).backlog_read_at = Instant::now();
+    }
+
+    /// Records the client's close. `silence` returns the time since its last bytes arrived, if that is known. Only the
+    /// first call decides, because all times keep growing afterwards.
+    pub(super) fn note_close(&self, silence: impl FnOnce() -> Option<Duration>) {
+        let mut state = locked(&self.state);
+        if std::mem::replace(&mut state.has_closed, true) {
             return;
         }
-        let silence = TcpInfo::of(socket).map_or_else(|| self.request_began().elapsed(), |info| info.silence);
-        if silence >= WRITE_LEASE {
+        let waited = state.oldest_write().map(|began| began.max(state.backlog_read_at).elapsed());
+        drop(state);
+        if waited >= Some(WRITE_LEASE) || silence() >= Some(SILENCE_MIN) {
             self.has_given_up.store(true, Ordering::Release);
             DEPARTURES.fetch_add(1, Ordering::Release);
         }
-    }
-}
-
-/// A client's socket, which keeps its presence up to date. It is shared, because the protocols do not read while they
-/// execute a request, and would miss the close.
-#[derive(Debug)]
-pub(super) struct ClientStream {
-    socket: Arc<TcpStream>,
-    presence: Arc<Presence>,
-}
-
-impl ClientStream {
-    pub(super) fn new(socket: TcpStream, presence: Arc<Presence>) -> Self {
-        // The runtime reads a new socket before it has polled it for a close.
-        if TcpInfo::of(&socket).is_some_and(|info| info.is_closed) {
-            presence.note_close(&socket);
-        }
-        Self { socket: Arc::new(socket), presence }
-    }
-
-    pub(super) fn socket(&self) -> &TcpStream {
-        &self.socket
-    }
-
-    /// Returns a future that waits for the client's close, and records it. It keeps the socket open.
-    pub(super) fn watch(&self) -> impl Future<Output = ()> + use<> {
-        let socket = self.socket.clone();
-        let presence = self.presence.clone();
-        async move {
-            closed(&socket).await;
-            presence.note_close(&socket);
-        }
-    }
-
-    /// Reads what has arrived. After a short read the socket counts as not ready, which saves a system call.
-    fn try_read(&self, buffer: &mut ReadBuf<'_>) -> io::Result<usize> {
-        let mut read = Err(io::ErrorKind::WouldBlock.into());
-        let _ = self.socket.try_io(Interest::READABLE, || {
-            read = self.socket.try_read_buf(buffer);
-            let is_short = matches!(read, Ok(1..)) && buffer.remaining() > 0;
-            if is_short { Err(io::ErrorKind::WouldBlock.into()) } else { Ok(()) }
-        });
-        read
-    }
-
-    fn poll_write_with(
-        &self,
-        context: &mut Context<'_>,
-        write: impl Fn(&TcpStream) -> io::Result<usize>,
-    ) -> Poll<io::Result<usize>> {
-        loop {
-            ready!(self.socket.poll_write_ready(context))?;
-            match write(&self.socket) {
-                Err(error) if error.kind() == io::ErrorKind::WouldBlock => {}
-                written => {
-                    self.presence.note_write();
-                    return Poll::Ready(written);
-                }
-            }
-        }
-    }
-}
-
-impl AsyncRead for ClientStream {
-    fn poll_read(self: Pin<&mut Self>, context: &mut Context<'_>, buffer: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
-        loop {
-            ready!(self.socket.poll_read_ready(context))?;
-            match self.try_read(buffer) {
-                Ok(0) => return Poll::Ready(Ok(())),
-                Ok(_) => {
-                    self.presence.note_read();
-                    // A close behind these bytes must be known before their request is executed.
-                    if is_known_closed(&self.socket) {
-                        self.presence.note_close(&self.socket);
-                    }
-                    return Poll::Ready(Ok(()));
-                }
-                Err(error) if error.kind() == io::ErrorKind::WouldBlock => {}
-                Err(error) => return Poll::Ready(Err(error)),
-            }
-        }
-    }
-}
-
-impl AsyncWrite for ClientStream {
-    fn poll_write(self: Pin<&mut Self>, context: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
-        self.poll_write_with(context, |socket| socket.try_write(bytes))
-    }
-
-    fn poll_write_vectored(
-        self: Pin<&mut Self>,
-        context: &mut Context<'_>,
-        slices: &[IoSlice<'_>],
-    ) -> Poll<io::Result<usize>> {
-        self.poll_write_with(context, |socket| socket.try_write_vectored(slices))
-    }
-
-    fn is_write_vectored(&self) -> bool {
-        true
-    }
-
-    fn poll_flush(self: Pin<&mut Self>, _: &mut Context<'_>) -> Poll<io::Result<()>> {
-        Poll::Ready(Ok(()))
-    }
-
-    fn poll_shutdown(self: Pin<&mut Self>, _: &mut Context<'_>) -> Poll<io::Result<()>> {
-        Poll::Ready(socket2::SockRef::from(self.socket()).shutdown(Shutdown::Write))
     }
 }

@@ -16,8 +16,8 @@ fn serve(stop: watch::Receiver<bool>) -> (SocketAddr, mpsc::UnboundedReceiver<bo
     let (report, reports) = mpsc::unbounded_channel();
     tokio::spawn(listener.run(Bytes::new(), stop, move |mut connection| async move {
         while connection.accepted.stream.read_u8().await.is_ok() {
-            let presence = Presence::current().expect("it is a client's task");
-            report.send(presence.has_given_up()).expect("the test listens");
+            let write = Presence::begin_write().expect("it is a client's task");
+            report.send(write.is_given_up()).expect("the test listens");
         }
     }));
     (address, reports)
@@ -38,7 +38,7 @@ async fn a_client_has_given_up_if_it_waited_before_it_closed_however_late_its_re
         tokio::task::yield_now().await;
         let mut client = TcpStream::connect(address).expect("it listens");
         client.set_nodelay(true).expect("it is open");
-        client.set_read_timeout(Some(2 * WRITE_LEASE)).expect("a timeout");
+        client.set_read_timeout(Some(3 * WRITE_LEASE)).expect("a timeout");
         if is_accepted {
             client.write_all(b"a").expect("it is sent");
             assert_eq!(reports.recv().await, Some(false), "{case}");

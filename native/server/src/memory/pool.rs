@@ -192,7 +192,7 @@ impl Charge {
     }
 
     /// Releases the part of the charge that exceeds `bytes`.
-    pub(super) fn shrink_to(&mut self, bytes: usize) {
+    pub(crate) fn shrink_to(&mut self, bytes: usize) {
         if self.bytes > bytes {
             self.pool.release(self.bytes - bytes);
             self.bytes = bytes;

@@ -8,15 +8,14 @@ use quorate_core::time::Time;
 use quorate_storage::number_map::NumberMap;
 
 use super::pauses::Pauses;
-use crate::listener::Presence;
+use crate::listener::{PendingWrite, Presence};
 
 /// Who waits for a write.
 #[derive(Clone, Debug)]
 pub(crate) enum Waiter {
     /// The node itself, which sends nothing newer in the meantime.
     Node,
-    /// A client, whose request this node began to read at that time.
-    Client(Arc<Presence>, Instant),
+    Client(Arc<PendingWrite>),
     /// Several clients, whose writes were combined.
     Group(Vec<Self>),
 }
@@ -24,17 +23,15 @@ pub(crate) enum Waiter {
 impl Waiter {
     /// Returns the client of the calling task.
     pub(crate) fn current() -> Self {
-        let Some(presence) = Presence::current() else { return Self::Node };
-        let began = presence.request_began();
-        Self::Client(presence, began)
+        Presence::begin_write().map_or(Self::Node, Self::Client)
     }
 
     fn waits(&self, running_since: Option<Instant>) -> bool {
         match self {
             Self::Node => true,
             // During a pause, a client may have given up unnoticed.
-            Self::Client(presence, began) => {
-                !presence.has_given_up() && running_since.is_some_and(|since| since <= *began)
+            Self::Client(write) => {
+                !write.is_given_up() && running_since.is_some_and(|since| since <= write.watched_since)
             }
             Self::Group(all) => all.iter().all(|one| one.waits(running_since)),
         }

@@ -54,6 +54,7 @@ fn a_write_takes_effect_only_while_its_client_waits() {
     simultaneous_increments_return_different_numbers(&cluster);
     a_node_that_wakes_rejects_the_writes_in_its_sockets(&cluster);
     a_client_gives_up_by_closing_its_connection_but_not_by_closing_it_at_once(&cluster);
+    nothing_that_a_client_sends_before_its_close_hides_that(&cluster);
 }
 
 fn simultaneous_increments_return_different_numbers(cluster: &Cluster) {
@@ -116,4 +117,31 @@ fn a_client_gives_up_by_closing_its_connection_but_not_by_closing_it_at_once(clu
     }
     strong(contacted).expect(&[("GET n", r#""1""#)]);
     eventual(contacted).expect(&[("GET n", r#""1""#)]);
+}
+
+/// TLS also sends a last record before it closes.
+fn nothing_that_a_client_sends_before_its_close_hides_that(cluster: &Cluster) {
+    let (contacted, others) = follower(cluster);
+    let large_pipeline = encode(&["ECHO", &"x".repeat(10_000)]).repeat(150);
+    let cases = [("farewell", Vec::new(), encode(&["PING"])), ("pipeline", large_pipeline, Vec::new())];
+    others.iter().for_each(|node| node.pause());
+    let mut streams = Vec::new();
+    for (key, at_once, at_last) in &cases {
+        for port in [strong_port(contacted), eventual_port(contacted)] {
+            streams.push((send(port, &[&encode(&["INCR", key])[..], at_once].concat()), at_last));
+        }
+    }
+    lose_patience(&mut streams.last_mut().expect("four").0);
+    for (stream, at_last) in &mut streams {
+        stream.write_all(at_last).expect("it is sent");
+        stream.shutdown(Shutdown::Write).expect("it is open");
+    }
+    lose_patience(&mut send(strong_port(contacted), &encode(&["GET", "other"])));
+    others.iter().for_each(|node| node.signal("CONT"));
+    for (stream, _) in &mut streams {
+        stream.read_to_end(&mut Vec::new()).expect("it ends");
+    }
+    for mut client in [strong(contacted), eventual(contacted)] {
+        client.expect(&[("GET farewell", "nil"), ("GET pipeline", "nil")]);
+    }
 }
