@@ -167,6 +167,24 @@ test("a revoked token ends the session, and says so", async () => {
   await until("the title says so", async () => /Sign in/.test(await page.title()));
 });
 
+test("after a revocation no dialog blocks the form, and only the same user gets the unsaved edits back", async () => {
+  const [renewed, other] = ["admin renewed-token-0123456789 name=%3Cb%3Eops", "admin other-token-0123456789 name=other"];
+  await enter(tokenOf("admin"));
+  await page.goto(`${cluster.nodes[0].address}/#/keys/eventual/secret`);
+  await page.locator("#key-value").fill('"private"');
+  await page.getByRole("button", { name: /^Delete/ }).first().click();
+  await page.locator("dialog[open]").waitFor();
+  for (const [line, shown] of [[renewed, '"private"'], [other, "2"]]) {
+    await writeTokens([line]);
+    await shows("#token-error", "revoked");
+    await enter(line.split(" ")[1]);
+    await page.locator('.dashboard[data-state="connected"]').waitFor();
+    assert.equal(await page.locator("#key-value").inputValue(), shown);
+  }
+  await writeTokens([TOKENS.writer, TOKENS.admin]);
+  await shows("#token-error", "revoked");
+});
+
 test("a JWT signs in until its key is removed", async () => {
   for (const alg of ["RS256", "ES256", "EdDSA"]) {
     const token = await issue(alg);

@@ -20,6 +20,7 @@ use super::live::Live;
 use super::raft_status::Group;
 use super::recorder::Recorder;
 use super::route::{KeysRoute, Route, TraceView};
+use super::sign_in::User;
 use crate::components::key_listener::on_shortcut;
 use crate::components::panes::{Pane, Panes};
 use crate::components::shortcuts::Shortcut;
@@ -90,6 +91,8 @@ pub struct Dashboard {
     theme: u32,
     /// The number of sign-outs. Each discards the pages with all that they have loaded.
     sign_outs: u32,
+    /// The last user who was signed in with a token.
+    user: Option<User>,
     revision: u64,
     drawn_at_ms: f64,
     refresh: Option<Timeout>,
@@ -117,6 +120,7 @@ impl Component for Dashboard {
             panes: Panes::load("quorate.dashboard.panes"),
             theme: 0,
             sign_outs: 0,
+            user: None,
             revision: 0,
             drawn_at_ms: 0.0,
             refresh: None,
@@ -213,6 +217,9 @@ impl Dashboard {
     fn handle_connection_event(&mut self, attempt: u32, event: connection::Event) -> bool {
         let (node, contact) = (self.connection.node.clone(), self.connection.contact);
         let text = self.connection.handle(attempt, event);
+        if text.is_none() {
+            self.note_user();
+        }
         if let Some(text) = &text {
             self.apply(text);
         }
@@ -291,6 +298,27 @@ impl Dashboard {
             return;
         }
         self.connection.sign_out();
+        self.forget_user();
+    }
+
+    /// Forgets the previous user once another one has signed in, as after a revocation.
+    fn note_user(&mut self) {
+        if self.connection.prompt.is_some() || self.connection.session.token.is_empty() {
+            return;
+        }
+        let user = User::of(&self.connection.session);
+        if self.user.as_ref().is_some_and(|previous| !previous.is_same(&user)) {
+            keys::discard();
+            self.connection.resume_after = None;
+            self.connection.reconnect();
+            self.forget_user();
+        }
+        self.user = Some(user);
+    }
+
+    /// Drops all that the user has seen.
+    fn forget_user(&mut self) {
+        self.user = None;
         self.sign_outs += 1;
         self.model = Rc::new(RefCell::new(Model::of_running_cluster()));
         self.cluster = Rc::new(RefCell::new(Cluster::new(zone_ms())));

@@ -72,7 +72,7 @@ pub(crate) fn Frame(props: &Props) -> Html {
                 on_sign_out={&props.on_sign_out} {on_shortcut} />
             <div role="status">if is_signed_in { {props.banner.clone()} }</div>
             if let Some(prompt) = props.prompt { <SignIn {prompt} on_token={&props.on_token} /> }
-            // The page stays mounted behind the sign-in form, so that an unsaved edit survives a revoked token.
+            // The page stays mounted behind the sign-in form, so that an unsaved edit survives a renewed token.
             <main class="page" ref={main} hidden={!is_signed_in}>
                 <h1 class="spoken">{page_name(route)}</h1>
                 if live.served_by.is_some() { {content(props, health)} }

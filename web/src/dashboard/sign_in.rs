@@ -1,9 +1,11 @@
 //! The sign-in form, and the token's storage. The token lasts as long as the tab, and is never part of a URL.
 
-use gloo::utils::window;
-use web_sys::{HtmlInputElement, Storage};
+use gloo::utils::{document, window};
+use wasm_bindgen::JsCast as _;
+use web_sys::{HtmlDialogElement, HtmlInputElement, Storage};
 use yew::prelude::*;
 
+use super::session::Session;
 use crate::platform::browser::focus_on;
 
 /// The token's name in session storage.
@@ -61,6 +63,37 @@ fn is_unencrypted() -> bool {
     !window().is_secure_context()
 }
 
+/// Cancels the open dialog of the hidden page, which would block the form.
+fn cancel_dialog() {
+    let open = document().query_selector("dialog[open]").ok().flatten();
+    if let Some(dialog) = open.and_then(|open| open.dyn_into::<HtmlDialogElement>().ok())
+        && let Ok(cancel) = Event::new("cancel")
+    {
+        drop(dialog.dispatch_event(&cancel));
+        dialog.close();
+    }
+}
+
+/// Who has signed in.
+#[derive(Clone, Debug)]
+pub(crate) struct User {
+    token: String,
+    name: Option<String>,
+}
+
+impl User {
+    pub(crate) fn of(session: &Session) -> Self {
+        // A token without a name is called after its line, which another one can take.
+        let name = session.rights.name.clone().filter(|name| !name.starts_with("token on line "));
+        Self { token: session.token.clone(), name }
+    }
+
+    /// Returns true if both have the same token, or a renewed one of the same name.
+    pub(crate) fn is_same(&self, other: &Self) -> bool {
+        self.token == other.token || self.name.is_some() && self.name == other.name
+    }
+}
+
 /// The form's properties.
 #[derive(PartialEq, Properties)]
 pub(crate) struct Props {
@@ -74,7 +107,10 @@ pub(crate) struct Props {
 #[component]
 pub(crate) fn SignIn(props: &Props) -> Html {
     let field = use_node_ref();
-    use_effect_with((), |()| focus_on("#token"));
+    use_effect_with((), |()| {
+        cancel_dialog();
+        focus_on("#token");
+    });
     let (input, on_token) = (field.clone(), props.on_token.clone());
     let onsubmit = move |event: SubmitEvent| {
         event.prevent_default();

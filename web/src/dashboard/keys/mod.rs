@@ -19,4 +19,4 @@ mod requests;
 mod state;
 
 pub(crate) use self::page::KeysPage;
-pub(crate) use self::state::unsaved::confirm_discard;
+pub(crate) use self::state::unsaved::{confirm_discard, discard};

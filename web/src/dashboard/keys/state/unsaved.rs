@@ -31,11 +31,15 @@ pub(crate) fn confirm_discard() -> bool {
     let question = format!("Discard {}?", format::count(names.len(), "unsaved edit"));
     let is_confirmed = names.is_empty() || gloo::utils::window().confirm_with_message(&question).unwrap_or(false);
     if is_confirmed {
-        for name in &names {
-            set(name, None);
-        }
+        discard();
     }
     is_confirmed
+}
+
+/// Discards all edits.
+pub(crate) fn discard() {
+    DRAFTS.take();
+    UNLOAD_GUARD.take();
 }
 
 /// Stores or removes the edit of a key.
