@@ -66,11 +66,11 @@ pub(super) fn run(AuditCommand::Verify { files, hash }: &AuditCommand, out: &mut
     chained.sort_by_key(|(link, _)| link.number);
     let first = chained.first().map(|(link, _)| link.clone());
     let mut anchors: BTreeSet<String> = hash.iter().cloned().collect();
-    let end = verify(chained.into_iter().flat_map(|(_, file)| file), &mut anchors)?;
+    let (end, anchored) = verify(chained.into_iter().flat_map(|(_, file)| file), &mut anchors)?;
     if let Some(hash) = anchors.first() {
         return Err(format!("no line has the hash {hash}: the log was rewritten or truncated, or a file is missing"));
     }
-    let mut report = match first.as_ref().zip(end) {
+    let mut report = match first.as_ref().zip(end.as_ref()) {
         Some((first, end)) => {
             format!(
                 "{} lines are intact; the last has the hash {}\n",
@@ -84,19 +84,25 @@ pub(super) fn run(AuditCommand::Verify { files, hash }: &AuditCommand, out: &mut
     if let Some(Link { number, .. }) = first.filter(|first| first.number > 1) {
         report += &format!("not checked: the lines before seq {number}, which these files do not have\n");
     }
+    if let Some((anchored, _)) = anchored.zip(end).filter(|(anchored, end)| anchored + 1 < end.number) {
+        report +=
+            &format!("not checked against --hash: the lines after seq {anchored}, which anyone could have added\n");
+    }
     if unchained > 0 {
         report += &format!("not checked: {unchained} lines without a hash\n");
     }
     write!(out, "{report}").map_err(|error| error.to_string())
 }
 
-/// Returns the link that would follow the last line, or the first fault. Removes the hashes that occur from `anchors`.
+/// Returns the link that would follow the last line and the number of the last anchored line, or the first fault. Removes
+/// the hashes that occur from `anchors`.
 fn verify<'a>(
     mut lines: impl Iterator<Item = Result<Line<'a>, String>>,
     anchors: &mut BTreeSet<String>,
-) -> Result<Option<Link>, String> {
+) -> Result<(Option<Link>, Option<u64>), String> {
     // The previous line, and the link that must follow it.
     let mut last: Option<(Line<'_>, Link)> = None;
+    let mut anchored = None;
     while let Some(line) = lines.next().transpose()? {
         let link = Link::of(&line.text);
         let number = match (&link, &last) {
@@ -106,12 +112,13 @@ fn verify<'a>(
             (_, Some((before, expected))) => return Err(describe(before, expected, &line, lines)),
         };
         let next = Link::after(&line.text, number);
-        for known in link.iter().chain([&next]) {
-            anchors.remove(&known.previous);
+        // Only a computed hash counts. What the first line claims about its predecessor proves nothing.
+        if anchors.remove(&next.previous) {
+            anchored = Some(number);
         }
         last = Some((line, next));
     }
-    Ok(last.map(|(_, next)| next))
+    Ok((last.map(|(_, next)| next), anchored))
 }
 
 /// Describes a line that does not follow the one before it. The later lines show which of the two is at fault.

@@ -89,6 +89,13 @@ fn the_first_changed_missing_or_reordered_line_is_named() {
         assert!(code == 1 && report.contains(expected), "{expected}: {report}");
     }
 
+    // Whoever can write the file can claim the kept hash as a predecessor, or continue the chain.
+    let forged = lines[0].replacen(&"0".repeat(64), &last, 1);
+    write_file(&root, "copy", &forged);
+    let (code, report) = verify(&root, &["copy", "--hash", &last]);
+    assert!(code == 1 && report.contains("rewritten or truncated"), "{report}");
+    assert!(verify(&root, &["audit", "--hash", &hash(&lines[3])]).1.contains("the lines after seq 4"));
+
     // A restart hides neither a line that a full disk has lost, nor one that was removed.
     write_file(&root, "audit", &(lines[..5].join("\n") + "\n"));
     node.start_and_wait(&[]);
