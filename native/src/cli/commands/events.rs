@@ -8,7 +8,6 @@ use clap::Args;
 use quorate_api::UserEventMessage;
 use quorate_client::transport::Call;
 use quorate_core::limits;
-use serde_json::Value;
 use tokio::time::sleep;
 
 use crate::cli::remote::arguments::ClientArguments;
@@ -94,8 +93,7 @@ fn parse(event: &str) -> Result<UserEventMessage, ClientError> {
 }
 
 fn row(event: UserEventMessage) -> [String; 3] {
-    let compact = |json: &str| json.parse::<Value>().map_or_else(|_| json.into(), |value| value.to_string());
-    let payload = event.payload.map(|json| compact(json.get())).or(event.payload_base64);
+    let payload = event.payload.map(|json| json.get().to_owned()).or(event.payload_base64);
     [event.name, event.node_id, payload.unwrap_or_default()]
 }
 

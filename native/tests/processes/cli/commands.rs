@@ -121,6 +121,9 @@ fn events_are_shown_as_a_table_as_json_and_as_a_stream() {
     let json = shown(&["events", "--json", "--name", "deploy"]);
     let event: Value = serde_json::from_str(&json).expect("one line of JSON");
     assert_eq!((&event["name"], &event["node_id"]), (&json!("deploy"), &json!("node-1")));
+    let exact = br#"{"name":"payment","payload":[12345678901234567890123,1.50]}"#;
+    assert_eq!(node.request("POST", "/gossip/event", &[], exact).status, 202);
+    wait_until("no number is rounded", || shown(&["events"]).contains("[12345678901234567890123,1.50]"));
     assert_eq!(shown(&["events", "--name", "no such"]), "EVENT  FROM  PAYLOAD\n");
     let (message, code) = cli(node, &["events", "--name", ""]).expect_err("no name");
     assert!(code == 1 && message.contains("invalid_argument"), "{message}");
