@@ -121,17 +121,14 @@ pub(crate) async fn restore(
     let revision = advanced.as_ref().and_then(|advanced| advanced.as_ref().ok().copied());
     print_counts(counts, revision, read.as_deref().unwrap_or_default(), client.json, out)?;
     let missing = read?;
-    if !missing.is_empty() {
-        gap::report(&missing).into_iter().for_each(warn);
-        warn("warning: the backup is incomplete, so the restored data is too".into());
-    }
+    let completeness = fail_if_incomplete(&missing, "the restored data is too");
     let Counts { failed, skipped, .. } = counts;
     if failed == 0 {
         if let Some(Err(NotAdvanced { is_failure: true, .. })) = advanced {
             let message = "the keys were restored, but the revision was not advanced: run the restore again";
             return Err(ClientError::Backup(message.into()));
         }
-        return Ok(());
+        return completeness;
     }
     let skipped = match skipped {
         0 => String::new(),

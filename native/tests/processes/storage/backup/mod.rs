@@ -152,7 +152,10 @@ fn a_key_without_a_readable_replica_is_reported_and_the_others_are_saved() {
     for error in [backup(&node, &path).expect_err("one key is missing"), verify(&path).expect_err("incomplete")] {
         assert!(error.contains("missing: key \"bad\""), "{error}");
     }
-    let restored = restore(&node, &path, &[]).expect("the file is intact");
+    let arguments = ["restore", path.to_str().expect("text"), "--json", "--endpoint", &node.address()];
+    let (code, output, errors) = crate::support::outcome(&mut quorate(&arguments));
+    assert!(code == 1 && errors.contains("the backup is incomplete"), "{errors}");
+    let restored: Json = serde_json::from_str(&output).expect("JSON");
     assert_eq!((&restored["same"], &restored["written"]), (&json!(1), &json!(0)), "{restored}");
     assert_eq!(restored["missing"][0]["key"], "bad");
 }
