@@ -23,7 +23,6 @@ USER 65532:65532
 WORKDIR /data
 VOLUME /data
 # The Redis ports are closed unless QUORATE_REDIS_PORT=6379 and QUORATE_REDIS_EVENTUAL_PORT=6380 are set.
-# For phpredis in cluster mode, also publish their standby ports, 27379 and 27380.
 EXPOSE 8080/tcp 6379/tcp 6380/tcp
 HEALTHCHECK CMD ["/usr/bin/quorate", "health"]
 ENTRYPOINT ["/usr/bin/quorate"]

@@ -48,6 +48,8 @@ impl ClusterVersion {
     pub const COMPRESSION: Self = Self(18);
     /// Late writes are dropped, a context says whether it covers siblings, and a TTL acts like a timely delete.
     pub const KEPT_WRITES: Self = Self(19);
+    /// Peers prove a token also if they have certificates or a secret.
+    pub const ALL_CREDENTIALS: Self = Self(19);
     /// The highest version that this release supports.
     pub const NEWEST: Self = Self::KEPT_WRITES;
 

@@ -439,7 +439,7 @@ impl Rings {
 
     /// Returns a hash of everything that routing depends on.
     #[must_use]
-    pub(crate) const fn hash(&self) -> u64 {
+    pub const fn hash(&self) -> u64 {
         self.hash
     }
 }

@@ -369,7 +369,7 @@ impl Membership {
 
     /// Returns a counter of changes to the list. While it is unchanged, so are the members, their states and actors.
     #[must_use]
-    pub(crate) const fn revision(&self) -> u64 {
+    pub const fn revision(&self) -> u64 {
         self.members.revision()
     }
 

@@ -7,6 +7,8 @@ use alloc::vec::Vec;
 
 use bytes::Bytes;
 
+use super::discovery::{Discovery, Listing};
+use super::introductions::Invitee;
 use crate::broadcast::{BroadcastError, EventTimestamp, Notification, QueryId, QueryRequest, RefusedError};
 use crate::causality::ContextSecret;
 use crate::cluster_version::ClusterVersion;
@@ -35,8 +37,6 @@ pub enum Input {
     Speaks {
         /// The peer.
         node: NodeId,
-        /// The address at which it was reached, or which it advertises.
-        address: Address,
         /// The highest cluster version that its binary supports.
         level: ClusterVersion,
     },
@@ -58,12 +58,14 @@ pub enum Input {
     },
     /// An event from a shard of this process.
     Shard(NodeEvent),
+    /// The result of [`Output::LookUp`].
+    Listed(Listing),
     /// An operator's request to invite a node into the cluster. The response is [`Output::Introduced`].
     Introduce {
         /// Echoed in the response.
         token: Token,
-        /// The address of that node.
-        address: Address,
+        /// That node.
+        invitee: Invitee,
     },
     /// An operator's request to change the layout. The response is [`Output::LayoutChanged`].
     Wish {
@@ -138,6 +140,8 @@ pub enum Output {
         /// The time.
         at: Time,
     },
+    /// Ask the discovery service for its nodes, and deliver [`Input::Listed`]. It may be skipped while one is in flight.
+    LookUp,
     /// The new address of a node.
     Address(AddressBookEntry),
     /// The minimum cluster versions that binaries must support from now on.
@@ -153,8 +157,8 @@ pub enum Output {
     Introduced {
         /// The token of the input.
         token: Token,
-        /// The new member's name.
-        result: Result<NodeId, JoinError>,
+        /// Success if the node is a member.
+        result: Result<(), JoinError>,
     },
     /// The outcome of a layout request.
     LayoutChanged {
@@ -227,8 +231,16 @@ pub enum JoinError {
     #[error("{0}")]
     Refused(String),
     /// The other node did not respond.
-    #[error("no node at {0} became a member within 5 s: is one listening there?")]
+    #[error("the node at {0} has not become a member within 5 s: see its log")]
     NoAnswer(Address),
+    /// No node was found at the address, so none was invited.
+    #[error("no node responds at {address}: {cause}")]
+    Unreachable {
+        /// The address.
+        address: Address,
+        /// Why the connection has failed.
+        cause: String,
+    },
     /// This node has no cluster itself, or too many introductions are in progress.
     #[error("{0}")]
     NotNow(&'static str),
@@ -254,6 +266,8 @@ pub struct ShardEvent(pub ToShard);
 pub enum ToShard {
     /// A new routing snapshot, to be used from now on.
     RoutingSnapshot(Arc<RoutingSnapshot>),
+    /// The reason why clients get no keys from now on, because this node may be part of a second cluster; or `None`.
+    Closed(Option<String>),
     /// This store bootstraps a cluster with this layout, so it lacks no data.
     Bootstrapped(LayoutId),
     /// This store joins another cluster, so it may lack data.
@@ -341,6 +355,8 @@ pub struct Start {
     pub config: Config,
     /// Addresses of possible members. The node's own address is skipped.
     pub seeds: Vec<Address>,
+    /// Further sources of seeds, and the nodes that may bootstrap.
+    pub discovery: Discovery,
     /// The wall-clock time, which initialises the event clock.
     pub wall: WallTime,
 }

@@ -1,11 +1,12 @@
-//! Introductions: an operator asks this node to invite another one, and waits until that node is a member.
+//! Introductions: an operator asks this node to invite another one, and waits until that node is a member. The runtime
+//! has asked the node for its name, because an address can be spelled in many ways.
 
 use alloc::vec::Vec;
 use core::time::Duration;
 
 use super::context::Context;
 use super::{JoinError, Output};
-use crate::id::{Address, NodeId, Token};
+use crate::id::{Address, ClusterId, NodeId, Token};
 use crate::membership::Membership;
 use crate::message::NodeMessage;
 use crate::storage::Storage;
@@ -16,11 +17,22 @@ const INTRODUCTION_TIMEOUT: Duration = Duration::from_secs(5);
 /// The maximum number of introductions in progress. Further ones are rejected.
 const INTRODUCTIONS_MAX: usize = 64;
 
+/// The node that was found at an address.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Invitee {
+    /// Its name.
+    pub node: NodeId,
+    /// The address, as the operator has spelled it.
+    pub address: Address,
+    /// Its cluster, if it has one.
+    pub cluster: Option<ClusterId>,
+}
+
 /// A node that an operator has introduced and that is not a member yet.
 #[derive(Clone, Debug)]
 struct Introduction {
     token: Token,
-    address: Address,
+    invitee: Invitee,
     until: Time,
 }
 
@@ -29,67 +41,44 @@ struct Introduction {
 pub(super) struct Introductions(Vec<Introduction>);
 
 impl Introductions {
-    /// Invites the node at this address, unless it is a member already.
+    /// Invites a node, unless it is a member already.
     pub(super) fn begin(
         &mut self,
         context: &mut Context<impl Storage>,
         membership: &Membership,
         token: Token,
-        address: Address,
+        invitee: Invitee,
     ) {
+        let is_present = membership.member(&invitee.node).is_some_and(|known| known.member.state.is_present());
         let result = if !context.has_cluster() {
             Err(JoinError::NotNow("this node is not a member of a cluster itself yet"))
         } else if self.0.len() >= INTRODUCTIONS_MAX {
             Err(JoinError::NotNow("too many introductions are in progress"))
-        } else if let Some(member) = membership.records().find(|member| member.address == address) {
-            Ok(member.node.clone())
+        } else if is_present && invitee.cluster == context.cluster() {
+            Ok(())
         } else {
-            let until = context.now() + INTRODUCTION_TIMEOUT;
-            self.0.push(Introduction { token, address: address.clone(), until });
-            return context.contact(address, NodeMessage::Invite { address: context.start.address.clone() });
+            context.contact(invitee.address.clone(), NodeMessage::Invite { address: context.start.address.clone() });
+            return self.0.push(Introduction { token, invitee, until: context.now() + INTRODUCTION_TIMEOUT });
         };
         context.effects.push(Output::Introduced { token, result });
     }
 
-    /// Ends the introduction of the node at this address, if there is one.
-    pub(super) fn end_at(
-        &mut self,
-        context: &mut Context<impl Storage>,
-        address: &Address,
-        result: Result<NodeId, JoinError>,
-    ) {
-        if let Some(index) = self.0.iter().position(|introduction| introduction.address == *address) {
-            self.end(context, index, result);
-        }
-    }
-
-    /// Fails the introduction of a node that is known by these addresses. An address can be spelled in several ways, so
-    /// if none matches, a non-member is assumed to be the only node being introduced.
-    pub(super) fn fail(
-        &mut self,
-        context: &mut Context<impl Storage>,
-        addresses: &[Option<&Address>],
-        is_member: bool,
-        error: JoinError,
-    ) {
-        let index = self.0.iter().position(|introduction| addresses.contains(&Some(&introduction.address)));
-        if let Some(index) = index.or_else(|| (!is_member && self.0.len() == 1).then_some(0)) {
-            self.end(context, index, Err(error));
+    /// Ends the introductions of a node.
+    pub(super) fn end(&mut self, context: &mut Context<impl Storage>, node: &NodeId, result: &Result<(), JoinError>) {
+        for Introduction { token, .. } in self.0.extract_if(.., |introduction| introduction.invitee.node == *node) {
+            context.effects.push(Output::Introduced { token, result: result.clone() });
         }
     }
 
     /// Fails the introductions that have timed out.
     pub(super) fn expire(&mut self, context: &mut Context<impl Storage>) {
-        while let Some(index) = self.0.iter().position(|introduction| introduction.until <= context.now()) {
-            self.end(context, index, Err(JoinError::NoAnswer(self.0[index].address.clone())));
+        let now = context.now();
+        for Introduction { token, invitee, .. } in self.0.extract_if(.., |introduction| introduction.until <= now) {
+            context.effects.push(Output::Introduced { token, result: Err(JoinError::NoAnswer(invitee.address)) });
         }
     }
 
     pub(super) fn next_timeout(&self) -> Option<Time> {
         self.0.iter().map(|introduction| introduction.until).min()
-    }
-
-    fn end(&mut self, context: &mut Context<impl Storage>, index: usize, result: Result<NodeId, JoinError>) {
-        context.effects.push(Output::Introduced { token: self.0.remove(index).token, result });
     }
 }

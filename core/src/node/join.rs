@@ -9,6 +9,7 @@ use core::time::Duration;
 
 use super::JoinError;
 use super::context::Context;
+use super::discovery::Listing;
 use super::introductions::Introductions;
 use super::rows::ConfigText;
 use super::seeds::{LocalStatus, Plan, Seeds, backoff};
@@ -46,14 +47,17 @@ pub(super) struct Joining {
     due: Option<Time>,
     isolation_check_due: Time,
     holds_data: bool,
+    /// A node of another cluster that has treated this one as a member. It stays if that cluster becomes unreachable.
+    claimed_by: Option<NodeId>,
     pub(super) introductions: Introductions,
 }
 
 impl Joining {
     pub(super) fn new(polls: Seeds, now: Time) -> Self {
         let mut joining = Self::default();
-        joining.try_seeds(polls.configured().to_vec(), now);
-        Self { follows_polls: true, polls, ..joining }
+        joining.try_seeds(polls.given().to_vec(), now);
+        let due = if polls.has_discovery() { Some(now) } else { joining.due };
+        Self { follows_polls: true, due, polls, ..joining }
     }
 
     /// Starts over with these seeds.
@@ -65,7 +69,7 @@ impl Joining {
     }
 
     pub(super) const fn has_seeds(&self) -> bool {
-        !self.seeds.is_empty()
+        !self.seeds.is_empty() || self.polls.has_discovery()
     }
 
     pub(super) const fn note_data(&mut self) {
@@ -84,7 +88,37 @@ impl Joining {
 
     /// Returns true if this node may be about to give up its empty cluster for that of a seed.
     pub(super) fn is_undecided(&self, context: &Context<impl Storage>, membership: &Membership) -> bool {
-        matches!(self.plan(context, membership), Some(Plan::Wait | Plan::Join(_)))
+        let is_provisional = self.polls.is_provisional() && !self.is_established(membership);
+        is_provisional || matches!(self.plan(context, membership), Some(Plan::Wait | Plan::Join(_)))
+    }
+
+    /// Handles a message that a node of another cluster sends only to its members.
+    pub(super) fn on_foreign_message(&mut self, context: &Context<impl Storage>, from: &NodeId) {
+        self.polls.note_contact(context.now());
+        if context.has_cluster() {
+            self.claimed_by = Some(from.clone());
+        }
+    }
+
+    /// Describes the cause and the remedy if this node is empty and alone, and its cluster exists elsewhere.
+    pub(super) fn describe_lost_cluster(&self, now: Time, membership: &Membership) -> Option<String> {
+        if self.is_established(membership) {
+            return None;
+        }
+        let cluster = match &self.claimed_by {
+            Some(member) => format!("the cluster of {member} counts it as a member"),
+            None if self.polls.is_contacted(now) => String::from("a running cluster contacts it"),
+            None => return None,
+        };
+        Some(format!(
+            "it is empty and alone, but {cluster}. If it has lost its disk, restart it with a node of that cluster in \
+             --seed-nodes, or add it there with `quorate join`. To start a new cluster, give it an empty data \
+             directory and another --cluster name"
+        ))
+    }
+
+    pub(super) fn on_listing(&mut self, context: &Context<impl Storage>, membership: &Membership, listing: Listing) {
+        self.polls.on_listing(context, self.is_established(membership), listing);
     }
 
     /// Handles a poll or its response, and acts on a new plan in this step.
@@ -103,15 +137,14 @@ impl Joining {
     }
 
     /// Describes why this node has no cluster yet.
-    pub(super) fn status(&self, now: Time) -> String {
+    pub(super) fn status(&self, context: &Context<impl Storage>) -> String {
         let seeds: Vec<&str> = self.seeds.iter().map(Address::as_str).collect();
-        let remedy = if self.polls.is_contacted(now) {
-            "no seed has responded as a member yet, but a running cluster contacts this node; name one of its nodes as a seed"
-        } else {
-            "no seed has responded as a member yet; to bootstrap a new cluster, start all seeds, or one node without seeds"
-        };
-        let reason = self.last_rejection.as_deref().unwrap_or(remedy);
-        format!("it is not yet a member of a cluster ({}: {reason})", seeds.join(", "))
+        let seeds = if seeds.is_empty() { String::new() } else { format!("{}: ", seeds.join(", ")) };
+        let reason = self.last_rejection.clone().unwrap_or_else(|| {
+            let obstacle = self.polls.obstacle(context).map(|obstacle| format!("; {obstacle}")).unwrap_or_default();
+            format!("no seed has responded as a member yet{obstacle}")
+        });
+        format!("it is not yet a member of a cluster ({seeds}{reason})")
     }
 
     pub(super) fn next_wake(&self) -> Time {
@@ -158,9 +191,13 @@ impl Joining {
         }
         self.due = Some(now + ATTEMPT_INTERVAL);
         let seeds: Vec<Address> = match self.plan(context, membership) {
+            None if is_established => self.seeds.iter().chain(self.polls.listed_members(membership)).cloned().collect(),
             None => self.seeds.clone(),
             Some(Plan::Wait) => return false,
-            Some(Plan::Bootstrap) => return true,
+            Some(Plan::Bootstrap) => {
+                self.polls.note_bootstrap();
+                return !context.has_cluster();
+            }
             Some(Plan::Join(best)) => best,
             Some(Plan::TrySilentSeeds) => {
                 self.seeds.iter().filter(|seed| !self.polls.has_responded(seed)).cloned().collect()
@@ -206,7 +243,9 @@ impl Joining {
         // A node without a cluster does not respond. The sender retries.
         let Some(ours) = context.cluster() else { return false };
         if cluster.is_none_or(|theirs| theirs == ours) || !join.established {
-            return cluster == Some(ours) || !self.is_undecided(context, membership);
+            // A first member would turn a node that has lost its disk into a second cluster.
+            let is_claimed = self.claimed_by.is_some() && !self.is_established(membership);
+            return cluster == Some(ours) || !is_claimed && !self.is_undecided(context, membership);
         }
         // The sender has something to lose, so this node joins the sender's cluster if it can.
         self.on_invite(context, membership, from, cluster, address);
@@ -227,10 +266,10 @@ impl Joining {
             return false;
         }
         self.seeds.retain(|seed| *seed != join.sent_to);
-        if self.seeds.is_empty() {
+        if !self.has_seeds() {
             self.due = None;
         }
-        self.seeds.is_empty()
+        !self.has_seeds()
     }
 
     /// Handles an invitation: joins the sender's cluster, unless this node would lose data or members.
@@ -269,28 +308,25 @@ impl Joining {
         true
     }
 
-    /// Handles a rejection by another node. `addresses` are where it was reached and what its binary reported.
+    /// Handles a rejection by another node. `reached_at` is its address if it has rejected the connection.
     pub(super) fn on_refused(
         &mut self,
         context: &mut Context<impl Storage>,
-        membership: &Membership,
         from: &NodeId,
-        addresses: [Option<&Address>; 2],
+        reached_at: Option<&Address>,
         reason: String,
     ) {
         context.effects.event(|| EventKind::JoinRefused { other: from.clone(), reason: reason.clone() });
-        let listed = membership.member(from).map(|known| &known.member.address);
-        let addresses = [addresses[0], addresses[1], listed];
-        self.introductions.fail(context, &addresses, listed.is_some(), JoinError::Refused(reason.clone()));
-        if let Some(seed) = addresses[0].filter(|_| reason.starts_with("it belongs to cluster ")) {
-            self.polls.note_foreign(context.now(), seed);
+        self.introductions.end(context, from, &Err(JoinError::Refused(reason.clone())));
+        if let Some(seed) = reached_at.filter(|_| reason.starts_with("it belongs to cluster ")) {
+            self.polls.note_foreign(context.now(), seed, from, false);
         }
         self.last_rejection = Some(reason);
     }
 
     fn reject(&mut self, context: &mut Context<impl Storage>, other: &NodeId, address: Address, reason: String) {
         context.effects.event(|| EventKind::JoinRefused { other: other.clone(), reason: reason.clone() });
-        self.introductions.end_at(context, &address, Err(JoinError::Refused(reason.clone())));
+        self.introductions.end(context, other, &Err(JoinError::Refused(reason.clone())));
         context.contact(address, NodeMessage::Refused { reason });
     }
 }

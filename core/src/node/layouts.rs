@@ -84,18 +84,22 @@ impl Layouts {
         self.rings.id
     }
 
+    /// Describes the corrupt key that the first pull waits for, if any.
+    pub(super) fn blocked_pull(&self) -> Option<String> {
+        let is_unsynced = |key: &Key| self.ever_synced & bit(Position::of(key).slice()) == 0;
+        let (key, source) = self.blocking_corrupt_key.iter().find(|(key, _)| is_unsynced(key))?;
+        let key = key.as_str();
+        Some(format!("the key {key:?} is corrupt at {source}: if no owner has an intact replica, write or delete it"))
+    }
+
     /// Describes the first pull of this store's data, unless it is complete.
     pub(super) fn pull_status(&self) -> Option<String> {
         let synced = self.ever_synced.count_ones();
         if synced >= u32::from(SLICES) {
             return None;
         }
-        let waiting =
-            self.blocking_corrupt_key.iter().find(|(key, _)| self.ever_synced & bit(Position::of(key).slice()) == 0);
-        let cause = waiting.map_or_else(String::new, |(key, source)| {
-            let key = key.as_str();
-            format!("; the key {key:?} is corrupt at {source}: if no owner has an intact replica, write or delete it")
-        });
+        // This text needs no token, so it names no key.
+        let cause = if self.blocked_pull().is_some() { "; it waits for a corrupt key: see its log" } else { "" };
         Some(format!("it is pulling its data: {synced} of {SLICES} slices are synced{cause}"))
     }
 

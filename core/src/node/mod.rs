@@ -6,6 +6,7 @@
 //! status                     read-only queries
 //! copies                     keeps a copy of the data directory from harming its cluster
 //! join, seeds, introductions joining a cluster, and letting others join
+//! discovery                  seeds from DNS or a registry
 //! admission                  which members become owners, and in which region
 //! local_store, peer_stores   store identities, which expose stale copies and clones
 //! layouts, departure         the active layouts, rebalancing progress, and leaving
@@ -25,6 +26,7 @@ mod consensus;
 mod context;
 mod copies;
 mod departure;
+pub mod discovery;
 mod group;
 mod handlers;
 mod interface;
@@ -60,6 +62,7 @@ pub use self::interface::{
     BroadcastSendError, Input, JoinError, LayoutRequest, NodeEvent, Output, RoutingSnapshot, ShardEvent, Start,
 };
 pub(crate) use self::interface::{FromShard, Identity};
+pub use self::introductions::Invitee;
 use self::join::Joining;
 use self::layout_requests::Wanted;
 use self::layouts::Layouts;
@@ -182,18 +185,14 @@ impl<S: Storage> Node<S> {
         self.context.effects.clear_cause();
         self.on_time();
         self.report_cluster_version();
+        let closed = self.second_cluster_risk().filter(|_| self.context.has_cluster());
+        self.routing.publish_closed(&mut self.context, closed);
         if self.local_store.is_confirmed() {
             self.routing.publish(&mut self.context, &self.membership, &self.layouts, &self.peer_stores);
         }
         self.copy_guard.filter(&mut self.context, &self.membership, self.layouts.newest());
         self.context.end_step(self.next_wake());
         self.context.effects.outputs()
-    }
-
-    /// Makes the node bootstrap a cluster only when its join request reaches itself. Call it before the first step if a
-    /// seed may stand for several nodes, or if the runtime picks the node that bootstraps.
-    pub const fn leave_bootstrap_to_runtime(&mut self) {
-        self.joining.polls.is_bootstrap_external = true;
     }
 
     /// Sets the sampling interval for [`crate::config::Trace::Followed`]: in each interval, one message without a prior

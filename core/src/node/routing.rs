@@ -1,6 +1,7 @@
 //! Publishes the routing snapshot to the shards whenever its content changes.
 
 use alloc::collections::BTreeMap;
+use alloc::string::String;
 use alloc::sync::Arc;
 
 use super::context::Context;
@@ -14,16 +15,31 @@ use crate::membership::{Member, Membership, State};
 use crate::sorted::SortedSet;
 use crate::storage::Storage;
 
-/// What was last published. The default publishes the next snapshot even if it is unchanged.
+/// What was last published.
 #[derive(Clone, Debug, Default)]
 pub(super) struct RoutingPublisher {
     /// The hash of the last published snapshot.
     published: Option<u64>,
     /// The revisions of the member list and the peers' stores, and the hash of the rings, at the last check.
     checked: Option<(u64, u64, u64)>,
+    /// The reason why clients get no keys.
+    closed: Option<String>,
 }
 
 impl RoutingPublisher {
+    /// Makes the next step publish its snapshot even if that is unchanged.
+    pub(super) const fn repeat(&mut self) {
+        self.published = None;
+        self.checked = None;
+    }
+
+    pub(super) fn publish_closed(&mut self, context: &mut Context<impl Storage>, closed: Option<String>) {
+        if self.closed != closed {
+            self.closed.clone_from(&closed);
+            context.notify_shards(ToShard::Closed(closed));
+        }
+    }
+
     pub(super) fn publish(
         &mut self,
         context: &mut Context<impl Storage>,

@@ -172,26 +172,18 @@ impl<S: Storage> Node<S> {
         self.copy_guard.describe_duplicate(self.id())
     }
 
+    /// Names the corrupt key that keeps this node from pulling its data, if there is one.
+    #[must_use]
+    pub fn blocked_pull_warning(&self) -> Option<String> {
+        self.layouts.blocked_pull()
+    }
+
     /// Returns the reason why the node is not ready to serve, or `None` if it is ready.
     #[must_use]
     pub fn not_ready(&self) -> Option<String> {
         let layout = self.layouts.newest();
-        if !self.context.has_cluster() || self.joining.is_undecided(&self.context, &self.membership) {
-            return Some(self.joining.status(self.context.now()));
-        }
-        if let Some(duplicate) = self.duplicate_warning() {
-            return Some(duplicate);
-        }
-        if !self.joining.is_established(&self.membership) && self.joining.polls.is_contacted(self.context.now()) {
-            let remedy = "if it has lost its disk, restart it with a node of that cluster in --seed-nodes";
-            return Some(format!("it is empty and alone, but a running cluster contacts it; {remedy}"));
-        }
-        // A few stray seeds do not outweigh a cluster, and of a split one at most the larger part serves.
-        if self.foreign_seeds().len() >= layout.len().max(1) {
-            return self.foreign_seeds_warning();
-        }
-        if layout.len() == 1 && self.joining.polls.is_awaiting_responses(self.context.now()) {
-            return Some("it is waiting for its seeds to respond".to_string());
+        if let Some(reason) = self.duplicate_warning().or_else(|| self.second_cluster_risk()) {
+            return Some(reason);
         }
         if !self.local_store.is_confirmed() {
             return Some(self.unconfirmed_reason());
@@ -210,6 +202,49 @@ impl<S: Storage> Node<S> {
         let replication = self.rings().replication_max();
         let needed = usize::from(replication.r.max(replication.w).get()).min(owners.len());
         (live < needed).then(|| format!("only {live} of the owners are reachable, a quorum needs {needed}"))
+    }
+
+    /// Returns the reason why this node's keys may not be those that its clients mean. It then serves none, because a
+    /// second cluster would report stored keys as absent, and grant locks that are held.
+    pub(super) fn second_cluster_risk(&self) -> Option<String> {
+        let now = self.context.now();
+        if !self.context.has_cluster() || self.joining.is_undecided(&self.context, &self.membership) {
+            return Some(self.joining.status(&self.context));
+        }
+        if let Some(reason) = self.joining.describe_lost_cluster(now, &self.membership) {
+            return Some(reason);
+        }
+        // A few stray seeds do not outweigh a cluster, and of a split one at most the larger part serves.
+        if self.joining.polls.foreign_nodes() >= self.layouts.newest().len().max(1) {
+            return self.foreign_seeds_warning();
+        }
+        let is_alone = self.membership.peers().next().is_none();
+        (is_alone && self.joining.polls.is_awaiting_responses(now))
+            .then(|| "it is waiting for its seeds to respond".to_string())
+    }
+
+    /// Returns true if this node has data or other members, and so joins no other cluster.
+    #[must_use]
+    pub fn is_established(&self) -> bool {
+        self.joining.is_established(&self.membership)
+    }
+
+    /// Returns true if this node is empty and alone, and has no seeds to ask whether it is a member that has lost its
+    /// disk. Only a probe of that cluster can tell it.
+    #[must_use]
+    pub fn may_be_lost_member(&self) -> bool {
+        !self.joining.has_seeds() && !self.is_established()
+    }
+
+    /// Yields the other members that the member key authenticates. A removed node still knows that key, so it counts
+    /// only while it hands off its data.
+    pub fn trusted_members(&self) -> impl Iterator<Item = &Member> {
+        let newest = self.layouts.newest();
+        self.membership.peers().filter(|member| {
+            let was_owner = || self.layouts.history().active().any(|layout| layout.is_owner(&member.node));
+            let is_wanted = || newest.exclusion(&member.node).is_none() || was_owner();
+            newest.is_owner(&member.node) || member.state.is_present() && is_wanted()
+        })
     }
 
     /// Returns true if the layout still names an earlier store of this node. It may serve, but cannot vote on layouts,

@@ -7,7 +7,7 @@ use alloc::vec::Vec;
 use super::Output;
 use super::context::Context;
 use crate::cluster_version::ClusterVersion;
-use crate::id::{Address, NodeId};
+use crate::id::NodeId;
 use crate::layout::{Change, ChangeError, History, Layout};
 use crate::limits;
 use crate::membership::Membership;
@@ -31,17 +31,11 @@ pub(super) struct Versions {
 #[derive(Clone, Debug)]
 struct Binary {
     cluster_version: ClusterVersion,
-    /// The address at which the node was reached, or which it advertised.
-    address: Address,
     /// The time of its last report.
     reported_at: Time,
 }
 
 impl Versions {
-    pub(super) fn address_of(&self, node: &NodeId) -> Option<&Address> {
-        self.binaries.get(node).map(|binary| &binary.address)
-    }
-
     /// Returns the highest cluster version that a node's binary supports, if known.
     pub(super) fn supported_by(&self, context: &Context<impl Storage>, node: &NodeId) -> Option<ClusterVersion> {
         if node == context.me() {
@@ -76,14 +70,13 @@ impl Versions {
         membership: &Membership,
         history: &History,
         node: NodeId,
-        address: Address,
         cluster_version: ClusterVersion,
     ) {
         // Nodes report their version before they are members, so the map needs its own limit.
         if self.binaries.len() >= limits::MEMBERS_MAX && !self.binaries.contains_key(&node) {
             self.evict_outsiders(&participants(membership, history));
         }
-        self.binaries.insert(node, Binary { cluster_version, address, reported_at: now });
+        self.binaries.insert(node, Binary { cluster_version, reported_at: now });
     }
 
     /// Evicts the older half of the non-participants, to make room for new members.

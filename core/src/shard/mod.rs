@@ -315,6 +315,7 @@ impl<S: Storage> Shard<S> {
     fn on_control(&mut self, event: ToShard) {
         match event {
             ToShard::RoutingSnapshot(routing) => self.on_routing_change(routing),
+            ToShard::Closed(reason) => self.context.closed = reason,
             ToShard::Bootstrapped(layout) => self.context.mark_all_synced(layout),
             ToShard::Entered => {
                 self.requests.abort_all(&mut self.context);

@@ -3,6 +3,7 @@
 
 use alloc::boxed::Box;
 use alloc::collections::VecDeque;
+use alloc::string::String;
 use alloc::sync::Arc;
 
 use super::interface::{Output, Start};
@@ -33,6 +34,8 @@ pub(super) struct Context<S> {
     pub(super) effects: Effects<Output>,
     pub(super) wall: WallTime,
     pub(super) routing: Option<Arc<RoutingSnapshot>>,
+    /// The reason why this node's clients get no keys.
+    pub(super) closed: Option<String>,
     pub(super) settings: RaftSettings,
     start: Start,
     /// Messages that wait for their batch to become durable.
@@ -55,6 +58,7 @@ impl<S> Context<S> {
             effects,
             wall,
             routing,
+            closed: None,
             settings,
             start,
             held,

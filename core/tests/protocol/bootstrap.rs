@@ -69,22 +69,24 @@ fn a_restarted_node_returns_to_its_cluster_without_a_seed() {
 }
 
 #[test]
-fn an_empty_single_node_cluster_joins_another_cluster() {
+fn an_empty_single_node_cluster_is_introduced_under_any_spelling_of_its_address() {
     let mut nodes = Nodes::started(&[("a", &[]), ("b", &[]), ("c", &["b"])]);
     // No state machine for strong keys runs here, so "a" times out waiting for its report.
     nodes.run(SECONDS(11));
     assert_eq!(nodes.clusters(), [vec!["a"], vec!["b", "c"]]);
-    nodes.step("b", Input::Introduce { token: Token(7), address: Address::new("a").expect("a valid address") });
+    nodes.introduce("b", 7, "a", "a.");
     nodes.run(SECONDS(2));
     assert_eq!(nodes.clusters(), [["a", "b", "c"]]);
-    assert_eq!(nodes.introduced, [(Token(7), Ok(name_of("a")))]);
+    assert_eq!(nodes.introduced, [(Token(7), Ok(()))]);
+    nodes.introduce("c", 8, "a", "a");
+    assert_eq!(nodes.introduced[1..], [(Token(8), Ok(()))], "a member needs no invitation");
 }
 
 #[test]
 fn two_established_clusters_refuse_to_merge_and_the_error_names_both() {
     let mut nodes = Nodes::started(&[("a", &[]), ("b", &["a"]), ("c", &[]), ("d", &["c"])]);
     nodes.run(SECONDS(2));
-    nodes.step("a", Input::Introduce { token: Token(1), address: Address::new("c").expect("a valid address") });
+    nodes.introduce("a", 1, "c", "c");
     nodes.run(SECONDS(10));
     assert_eq!(nodes.clusters(), [["a", "b"], ["c", "d"]]);
     let [(_, Err(JoinError::Refused(reason)))] = &nodes.introduced[..] else { panic!("{:?}", nodes.introduced) };
@@ -99,8 +101,7 @@ fn a_rejection_ends_only_the_matching_introduction() {
     let mut nodes = Nodes::started(&[("a", &[]), ("b", &["a"]), ("c", &[]), ("d", &["c"])]);
     nodes.run(SECONDS(2));
     for (token, name) in [(1, "nobody"), (2, "c"), (3, "none")] {
-        let address = Address::new(name).expect("a valid address");
-        nodes.step("a", Input::Introduce { token: Token(token), address });
+        nodes.introduce("a", token, name, &format!("{name}."));
     }
     nodes.run(SECONDS(1));
     assert!(matches!(&nodes.introduced[..], [(Token(2), Err(JoinError::Refused(_)))]), "{:?}", nodes.introduced);
@@ -113,7 +114,7 @@ fn introducing_a_node_that_may_not_join_fails_with_the_reason() {
     config.cluster.name = "other".parse().expect("a valid name");
     nodes.begin_with("b", &[], config, MemoryStore::default());
     nodes.run(SECONDS(11));
-    nodes.step("a", Input::Introduce { token: Token(1), address: Address::new("b").expect("a valid address") });
+    nodes.introduce("a", 1, "b", "b");
     nodes.run(SECONDS(1));
     let [(_, Err(JoinError::Refused(reason)))] = &nodes.introduced[..] else { panic!("{:?}", nodes.introduced) };
     assert!(reason.contains("other"), "{reason}");
@@ -122,7 +123,7 @@ fn introducing_a_node_that_may_not_join_fails_with_the_reason() {
 #[test]
 fn an_introduction_to_an_unreachable_address_times_out() {
     let mut nodes = Nodes::started(&[("a", &[])]);
-    nodes.step("a", Input::Introduce { token: Token(1), address: Address::new("nobody").expect("a valid address") });
+    nodes.introduce("a", 1, "nobody", "nobody");
     nodes.run(SECONDS(6));
     assert!(matches!(&nodes.introduced[..], [(Token(1), Err(JoinError::NoAnswer(_)))]), "{:?}", nodes.introduced);
 }

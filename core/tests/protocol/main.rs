@@ -3,6 +3,7 @@
 
 mod bootstrap;
 mod causality;
+mod discovery;
 mod feed;
 mod gossip;
 mod growth;

@@ -6,15 +6,16 @@ use std::time::Duration;
 use quorate_core::broadcast::{EventTimestamp, Notification, QueryId};
 use quorate_core::cluster_version::ClusterVersion;
 use quorate_core::config::Config;
-use quorate_core::id::{Address, NodeId, Token};
+use quorate_core::id::{Address, ClusterId, NodeId, Token};
 use quorate_core::layout::{ChangeError, LayoutId};
 use quorate_core::message::{Envelope, Message};
-use quorate_core::node::{BroadcastSendError, Input, JoinError, Node, Output, Start};
+use quorate_core::node::discovery::{Discovery, Listing};
+use quorate_core::node::{BroadcastSendError, Input, Invitee, JoinError, Node, Output, ShardEvent, Start, ToShard};
 use quorate_core::rng::Rng;
 use quorate_core::storage::MemoryStore;
 use quorate_core::time::{Time, WallTime};
 
-/// Control planes and the messages between them. A node's name is also its address.
+/// Control planes and the messages between them. A node's name is also its address, with or without a final dot.
 #[derive(Default)]
 pub(crate) struct Nodes {
     pub(crate) now: Time,
@@ -23,7 +24,11 @@ pub(crate) struct Nodes {
     pub(crate) in_flight: VecDeque<(String, NodeId, Envelope)>,
     /// A node whose incoming messages are held back, and those messages with their senders.
     pub(crate) held: Option<(String, Vec<(NodeId, Envelope)>)>,
-    pub(crate) introduced: Vec<(Token, Result<NodeId, JoinError>)>,
+    pub(crate) introduced: Vec<(Token, Result<(), JoinError>)>,
+    /// What the discovery service tells each node. The others get no response.
+    pub(crate) listings: BTreeMap<String, Listing>,
+    /// The reason why each node's shards serve no keys.
+    pub(crate) closed: BTreeMap<String, Option<String>>,
     pub(crate) changed: Vec<(Token, Result<LayoutId, ChangeError>)>,
     /// The user events, queries and responses delivered to each node's application.
     pub(crate) notifications: BTreeMap<String, Vec<Notification>>,
@@ -37,6 +42,7 @@ pub(crate) fn start(name: &str, seeds: &[&str], config: Config) -> Start {
         address: Address::new(name).expect("a valid address"),
         config,
         seeds: seeds.iter().map(|seed| Address::new(seed).expect("a valid address")).collect(),
+        discovery: Discovery::default(),
         wall: WallTime(1_000_000),
     }
 }
@@ -54,10 +60,28 @@ impl Nodes {
     }
 
     pub(crate) fn begin_with(&mut self, name: &str, seeds: &[&str], config: Config, store: MemoryStore) {
-        let rng = Rng::labelled(self.now.0 + 1, name);
-        let node = Node::start(self.now, start(name, seeds, config), store, rng).expect("memory reads succeed");
-        self.nodes.insert(name.into(), node);
-        self.step(name, Input::Timer);
+        self.launch(start(name, seeds, config), store);
+    }
+
+    pub(crate) fn launch(&mut self, start: Start, store: MemoryStore) {
+        let name = start.node.to_string();
+        let rng = Rng::labelled(self.now.0 + 1, &name);
+        self.nodes.insert(name.clone(), Node::start(self.now, start, store, rng).expect("memory reads succeed"));
+        self.closed.remove(&name);
+        self.step(&name, Input::Timer);
+    }
+
+    /// Asks `at` to invite the node `name`, which an operator has found at `address`.
+    pub(crate) fn introduce(&mut self, at: &str, token: u64, name: &str, address: &str) {
+        let cluster = self.nodes.get(name).and_then(Node::cluster);
+        let invitee = Invitee { node: name_of(name), address: Address::new(address).expect("valid"), cluster };
+        self.step(at, Input::Introduce { token: Token(token), invitee });
+    }
+
+    /// Returns the running nodes that serve keys, with their clusters.
+    pub(crate) fn serving(&self) -> BTreeMap<&str, ClusterId> {
+        let open = self.nodes.iter().filter(|(name, _)| self.closed.get(*name).is_none_or(Option::is_none));
+        open.filter_map(|(name, node)| Some((name.as_str(), node.cluster()?))).collect()
     }
 
     /// Ends a node's process, and returns its store.
@@ -76,7 +100,11 @@ impl Nodes {
                         self.in_flight.push_back((to.to_string(), name_of(name), envelope));
                     }
                     Output::Contact { address, envelope } => {
-                        self.in_flight.push_back((address.to_string(), name_of(name), envelope));
+                        self.in_flight.push_back((
+                            address.as_str().trim_end_matches('.').into(),
+                            name_of(name),
+                            envelope,
+                        ));
                     }
                     Output::Sync { upto } => inputs.push_back(Input::Durable { upto }),
                     Output::Wake { at } => {
@@ -89,6 +117,10 @@ impl Nodes {
                     Output::Answered { result, .. } => result.expect("a short response"),
                     Output::Heard(notification) => {
                         self.notifications.entry(name.into()).or_default().push(notification);
+                    }
+                    Output::LookUp => inputs.extend(self.listings.get(name).cloned().map(Input::Listed)),
+                    Output::Shards(ShardEvent(ToShard::Closed(reason))) => {
+                        self.closed.insert(name.into(), reason);
                     }
                     Output::Failed(error) => panic!("{error}"),
                     Output::Address(_) | Output::Level { .. } | Output::Shards(_) | Output::Left | Output::Event(_) => {
@@ -138,8 +170,7 @@ impl Nodes {
 
 /// Returns the input by which a peer's connection announces the cluster version that it supports.
 pub(crate) fn announce_version(node: &NodeId) -> Input {
-    let address = Address::new(node.as_str()).expect("its name is its address");
-    Input::Speaks { node: node.clone(), address, level: ClusterVersion::NEWEST }
+    Input::Speaks { node: node.clone(), level: ClusterVersion::NEWEST }
 }
 
 pub(crate) fn name_of(name: &str) -> NodeId {

@@ -76,6 +76,7 @@ fn foreign_seeds_are_reported_and_make_only_the_smaller_cluster_unready() {
         let warning = nodes.nodes[name].foreign_seeds_warning().expect("a warning");
         assert!(warning.contains(foreign) && warning.contains("--seed-nodes"), "{warning}");
         assert_eq!(nodes.nodes[name].not_ready() == Some(warning), is_unready, "{name}");
+        assert_eq!(nodes.serving().contains_key(name), !is_unready, "{name}");
     }
     drop(["d", "e"].map(|name| nodes.stop(name)));
     ["d", "e"].iter().for_each(|name| restart(&mut nodes, name, &NAMES[..5]));
@@ -115,16 +116,35 @@ fn seeds_that_lose_their_disks_do_not_bootstrap_a_second_cluster() {
 }
 
 #[test]
-fn a_former_member_that_has_bootstrapped_another_cluster_is_reported() {
+fn a_member_that_has_lost_its_disk_and_has_no_seeds_serves_no_keys_until_it_rejoins() {
     let mut nodes = Nodes::started(&[("a", &[]), ("b", &["a"]), ("c", &["a"])]);
     nodes.run(SECONDS(5));
     drop(nodes.stop("a"));
     restart(&mut nodes, "a", &[]);
     nodes.run(SECONDS(2));
     assert!(nodes.nodes["a"].not_ready().is_some_and(|reason| reason.contains("lost its disk")));
+    // Neither a new node nor the silence of its cluster turns it into a second one.
+    nodes.held = Some(("a".into(), Vec::new()));
+    nodes.run(SECONDS(60));
+    assert_eq!(nodes.serving().into_keys().collect::<Vec<_>>(), ["b", "c"]);
+    nodes.held = None;
     restart(&mut nodes, "d", &["a"]);
     nodes.run(SECONDS(20));
-    assert_eq!(nodes.nodes["b"].foreign_seeds().len(), 1);
+    assert_eq!(nodes.clusters(), [&["a"][..], &["b", "c"]]);
+    nodes.introduce("b", 1, "a", "a");
+    nodes.run(SECONDS(5));
+    assert_eq!(nodes.clusters(), [["a", "b", "c", "d"]]);
+    assert_eq!(nodes.serving().len(), 4);
+}
+
+#[test]
+fn two_spellings_of_a_foreign_seed_count_as_one_node() {
+    let mut nodes = Nodes::started(&[("a", &[]), ("b", &["a"]), ("d", &[]), ("e", &["d"])]);
+    nodes.run(SECONDS(3));
+    restart(&mut nodes, "a", &["d", "d."]);
+    nodes.run(SECONDS(20));
+    assert_eq!(nodes.nodes["a"].foreign_seeds().len(), 2);
+    assert!(nodes.serving().contains_key("a"));
 }
 
 #[test]

@@ -117,8 +117,14 @@ pub fn record(bytes: &[u8]) {
 /// Starts a single node, and returns it with its events for the shards.
 fn start(store: MemoryStore) -> Result<(Node<MemoryStore>, Vec<node::ShardEvent>), node::StartError> {
     let address = Address::new("alone:1").expect("a good address");
-    let start =
-        node::Start { node: crate::node("alone"), address, config: config(), seeds: Vec::new(), wall: WallTime(1) };
+    let start = node::Start {
+        node: crate::node("alone"),
+        address,
+        config: config(),
+        seeds: Vec::new(),
+        discovery: node::discovery::Discovery::default(),
+        wall: WallTime(1),
+    };
     let mut node = Node::start(Time::ZERO, start, store, Rng::labelled(1, "alone"))?;
     let (mut events, mut input) = (Vec::new(), Some(node::Input::Timer));
     while let Some(next) = input.take() {

@@ -9,7 +9,7 @@ const TOKEN_BYTES_MIN: usize = 16;
 /// Longest token, in bytes.
 const TOKEN_BYTES_MAX: usize = 512;
 /// Longest JSON Web Token, in bytes.
-const JWT_BYTES_MAX: usize = 8 * 1_024;
+const JWT_BYTES_MAX: usize = 16 * 1_024;
 
 /// Validates a key.
 ///

@@ -79,6 +79,11 @@ fn excerpt(body: &[u8]) -> String {
 pub(crate) struct FailureLog(Mutex<Option<String>>);
 
 impl FailureLog {
+    /// Returns the cause if the last attempt has failed.
+    pub(crate) fn current(&self) -> Option<String> {
+        locked(&self.0).clone()
+    }
+
     /// Notes the result of an attempt to do `what`, and returns its value.
     pub(crate) fn note<T>(&self, what: std::fmt::Arguments<'_>, result: Result<T, String>) -> Option<T> {
         let mut last = locked(&self.0);

@@ -27,6 +27,22 @@ pub fn read(path: &Path) -> io::Result<String> {
     decode(&fs::read(path)?).map_err(|error| io::Error::new(io::ErrorKind::InvalidData, error))
 }
 
+/// Hides the user and the password of any address that a message quotes. They are not escaped in what people type, so
+/// they may reach to the last `@` of their line.
+#[must_use]
+pub fn without_credentials(message: &str) -> String {
+    let hide = |line: &str| {
+        let (before, host) = line.rsplit_once('@')?;
+        let start = match before.find("://") {
+            Some(scheme_end) => scheme_end + "://".len(),
+            None => before.rfind([' ', '\'', '"', '=']).map_or(0, |at| at + 1),
+        };
+        let is_secret = before.contains("://") || before[start..].contains(':');
+        is_secret.then(|| format!("{}***@{host}", &before[..start]))
+    };
+    message.split_inclusive('\n').map(|line| hide(line).unwrap_or_else(|| line.into())).collect()
+}
+
 /// Returns true if two hexadecimal digits follow each percent sign.
 pub(crate) fn is_percent_encoded(text: &str) -> bool {
     let bytes = text.as_bytes();
@@ -63,6 +79,19 @@ pub fn is_utf16(bytes: &[u8]) -> bool {
 #[cfg(test)]
 pub(crate) mod tests {
     use super::*;
+
+    #[test]
+    fn a_quoted_address_loses_its_credentials() {
+        for (message, expected) in [
+            ("invalid value 'https://ada:s3cret@host/a' for", "invalid value 'https://***@host/a' for"),
+            ("'load=http://ada:p@ss /word@host'", "'load=http://***@host'"),
+            ("'etcd://a-token@host:2379/name'\nuser@host", "'etcd://***@host:2379/name'\nuser@host"),
+            ("invalid value 'ada:s3cret@host:8080'", "invalid value '***@host:8080'"),
+            ("error: /home/ada@example.org/tokens", "error: /home/ada@example.org/tokens"),
+        ] {
+            assert_eq!(without_credentials(message), expected);
+        }
+    }
 
     /// Encodes a text with a byte-order mark, as UTF-8 and as UTF-16 in both byte orders.
     pub(crate) fn marked(text: &str) -> [Vec<u8>; 3] {

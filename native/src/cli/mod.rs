@@ -9,6 +9,7 @@ mod console;
 pub(crate) mod demo;
 mod import;
 pub mod load;
+mod private_file;
 pub(crate) mod remote;
 pub(crate) mod sim;
 
@@ -27,6 +28,7 @@ use quorate_server::observability::logging::{self, Log};
 use quorate_server::process::reload::Reloads;
 use quorate_server::process::signals::{self, ReloadSignals};
 use quorate_server::serve::{self, ServeError};
+use quorate_server::text;
 use quorate_storage::{self as storage, OpenError};
 
 use self::bench::BenchArguments;
@@ -165,7 +167,11 @@ pub fn run() -> ExitCode {
         Ok(cli) => cli,
         Err(error) => {
             // Help and version also arrive as errors; clap picks the stream and the exit code.
-            let _ = error.print();
+            let message = error.to_string();
+            match text::without_credentials(&message) {
+                hidden if error.use_stderr() && hidden != message => console::note(hidden.trim_end()),
+                _ => drop(error.print()),
+            }
             if error.use_stderr() {
                 warn_of_variables();
             }

@@ -53,6 +53,7 @@ class Node:
             "--port": self.port,
             "--redis-port": self.ports["strong"],
             "--redis-eventual-port": self.ports["eventual"],
+            "--redis-standby-offset": 9,
             "--data-dir": directory / self.name,
             "--seed-nodes": ",".join(f"{HOST}:{seed.port}" for seed in seeds),
         }

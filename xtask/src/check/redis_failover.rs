@@ -13,7 +13,7 @@ use crate::support::{command, tools};
 /// The test, relative to the workspace.
 const PROGRAM: &str = "native/tests/failover/failover.py";
 /// Three nodes, each with a port for HTTP and two for the Redis protocol.
-const PORTS: u16 = 9;
+const PORTS: u16 = 18;
 
 pub(crate) fn check(workspace: &Workspace, progress: &mut Progress) -> Result<Outcome> {
     if let Err(missing) = tools::node().and_then(|_| tools::pip(progress)) {

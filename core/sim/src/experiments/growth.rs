@@ -85,8 +85,14 @@ impl Cluster {
         let name = NodeId::new(&format!("n{index}")).expect("a valid name");
         let [address, first] = [name.as_str(), "n0"].map(|name| Address::new(name).expect("a valid address"));
         let wall = WallTime(1_000_000).after(self.now.since(Time::ZERO));
-        let start =
-            node::Start { node: name.clone(), address, config: config.clone(), seeds: Vec::from([first]), wall };
+        let start = node::Start {
+            node: name.clone(),
+            address,
+            config: config.clone(),
+            seeds: Vec::from([first]),
+            discovery: node::discovery::Discovery::default(),
+            wall,
+        };
         let node = Node::start(self.now, start, MemoryStore::default(), Rng::labelled(seed, name.as_str()))
             .expect("an empty store");
         let (slices, config) = (Slice::all().collect(), config.clone());

@@ -4,7 +4,6 @@ use crate::id::{ActorId, NodeId};
 use crate::message::IdentityVerdict;
 use crate::node::Node;
 use crate::node::local_store::NewActor;
-use crate::node::routing::RoutingPublisher;
 use crate::storage::Storage;
 
 impl<S: Storage> Node<S> {
@@ -40,7 +39,7 @@ impl<S: Storage> Node<S> {
     /// Continues in this cluster under a new actor, and publishes the routing snapshot again.
     fn renew_identity(&mut self, new: NewActor) {
         self.mint_actor(new);
-        self.routing = RoutingPublisher::default();
+        self.routing.repeat();
     }
 
     /// Switches to a new actor. Afterwards no slice counts as synced.

@@ -76,6 +76,7 @@ impl<S: Storage> Node<S> {
             let (members, layout) = (self.membership.push_pull_state(), self.layouts.history().gossip());
             self.context
                 .contact(address, NodeMessage::Welcome(Box::new(JoinResponse { cluster, secret, members, layout })));
+            self.joining.introductions.end(&mut self.context, from, &Ok(()));
         }
     }
 
@@ -108,7 +109,6 @@ impl<S: Storage> Node<S> {
         {
             self.joining.send_request(&mut self.context, &self.membership, self.local_store.nonce(), holder);
         }
-        let addresses = [reached_at, self.versions.address_of(from)];
-        self.joining.on_refused(&mut self.context, &self.membership, from, addresses, reason);
+        self.joining.on_refused(&mut self.context, from, reached_at, reason);
     }
 }

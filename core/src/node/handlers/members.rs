@@ -45,7 +45,6 @@ impl<S: Storage> Node<S> {
             if let Some(known) = membership.member(&change.node).filter(|_| change.node != *context.me()) {
                 let member = &known.member;
                 publish_address(context, member);
-                self.joining.introductions.end_at(context, &member.address, Ok(member.node.clone()));
                 self.peer_stores.record(context, membership, self.layouts.newest(), member);
             }
             context.effects.event(|| EventKind::MemberChanged { change });

@@ -37,15 +37,16 @@ impl<S: Storage> Node<S> {
         let Self { context, membership, .. } = self;
         match input {
             Input::Message { from, envelope } => self.on_message(from, envelope),
-            Input::Speaks { node, address, level: cluster_version } => {
-                self.versions.record(context.now(), membership, self.layouts.history(), node, address, cluster_version);
+            Input::Speaks { node, level: cluster_version } => {
+                self.versions.record(context.now(), membership, self.layouts.history(), node, cluster_version);
             }
             Input::Refused { node, address, reason } => self.on_refused(&node, Some(&address), reason),
             Input::Timer => {}
             Input::Durable { upto } => context.note_durable(upto),
             Input::Shard(event) => self.on_shard(event.0),
-            Input::Introduce { token, address } => {
-                self.joining.introductions.begin(context, membership, token, address);
+            Input::Listed(listing) => self.joining.on_listing(context, membership, listing),
+            Input::Introduce { token, invitee } => {
+                self.joining.introductions.begin(context, membership, token, invitee);
             }
             Input::Wish { token, wish: request } => self.on_layout_request(token, request),
             Input::Leave { token } => self.on_leave_request(token),
@@ -92,7 +93,7 @@ impl<S: Storage> Node<S> {
                 }
             }
             _ if !ours => {
-                self.joining.polls.note_contact(self.context.now());
+                self.joining.on_foreign_message(&self.context, &from);
                 self.context.reject(from, "the sender belongs to another cluster, or one side has none yet");
             }
             NodeMessage::Membership(message) => self.on_membership(from, message),

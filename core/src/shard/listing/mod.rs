@@ -121,6 +121,7 @@ impl Listings {
         let pages = self.0.iter().filter(|listing| (listing.scope == Scope::Ring) == is_ring).count();
         let error = match &context.routing {
             None => Some(ListError::NotReady { reason: String::from("it is not a member of a cluster yet") }),
+            Some(_) if let Some(reason) = context.closed.clone() => Some(ListError::NotReady { reason }),
             Some(routing) if routing.rings.layout().cluster_version() < needed => Some(ListError::UpgradeUnfinished),
             Some(_) if pages >= pages_max => Some(ListError::Overloaded),
             Some(_) => None,

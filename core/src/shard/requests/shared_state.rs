@@ -74,6 +74,9 @@ impl SharedState {
             );
             return Err(RequestError::NotReady { reason });
         };
+        if let (Some(reason), Origin::Client(_)) = (&context.closed, origin) {
+            return Err(RequestError::NotReady { reason: reason.clone() });
+        }
         // Once N can differ between nodes, a forwarded request or a primary quorum of "all" may rest on another one.
         let replicas = routing.rings.replication_max().n.get();
         let any =

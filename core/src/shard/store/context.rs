@@ -2,6 +2,7 @@
 //! reads or writes rows; the others go through it for objects, hints, marks and dots.
 
 use alloc::collections::{BTreeMap, VecDeque};
+use alloc::string::String;
 use alloc::string::ToString;
 use alloc::sync::Arc;
 
@@ -46,6 +47,8 @@ pub(in crate::shard) struct Context<S> {
     pub(in crate::shard) tasks: VecDeque<(Option<EventId>, Task)>,
     /// The routing snapshot from the control plane; `None` until the node is a member of a cluster.
     pub(in crate::shard) routing: Option<Arc<RoutingSnapshot>>,
+    /// The reason why this node's clients get no keys.
+    pub(in crate::shard) closed: Option<String>,
     /// Repair counters since start-up, for reporting.
     pub(in crate::shard) numbers: AntiEntropyView,
     /// The expired values awaiting garbage collection, for reporting.
@@ -104,6 +107,7 @@ impl<S: Storage> Context<S> {
             effects,
             tasks: VecDeque::new(),
             routing: None,
+            closed: None,
             numbers: AntiEntropyView::default(),
             waiting: Waiting::default(),
             clocks: Clocks::new(now),

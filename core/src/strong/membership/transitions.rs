@@ -30,6 +30,10 @@ impl Membership {
                 }
                 self.follow_layout(context, requests)
             }
+            ToShard::Closed(reason) => {
+                context.closed = reason;
+                Ok(())
+            }
             ToShard::Bootstrapped(_) => Ok(()),
             ToShard::Entered => {
                 self.has_reported_data = false;

@@ -65,6 +65,8 @@ impl Requests {
         let needs_group = !matches!(request.query, StrongQuery::FoundAgain { .. });
         let not_ready = || NotReady::of(context.layout()).filter(|not_ready| needs_group && !not_ready.opens_soon);
         let is_lost = needs_group && is_unreadable && context.layout().is_some_and(|layout| layout.len() == 1);
+        let closed = context.closed.clone().filter(|_| needs_group && matches!(caller, Caller::Client(_)));
+        let rejection = rejection.or_else(|| closed.map(|reason| StrongError::NotFounded { reason }));
         let rejection = rejection.or_else(|| not_ready().map(NotReady::error));
         match rejection.or_else(|| is_lost.then_some(StrongError::Corrupt { key: None })) {
             Some(error) => {

@@ -85,7 +85,14 @@ impl Machine {
     fn start(&mut self, control: MemoryStore, disk: Disk, wall: WallTime) {
         let name = NodeId::new("alone").expect("a valid name");
         let address = Address::new("alone").expect("a valid address");
-        let start = node::Start { node: name.clone(), address, config: self.config.clone(), seeds: Vec::new(), wall };
+        let start = node::Start {
+            node: name.clone(),
+            address,
+            config: self.config.clone(),
+            seeds: Vec::new(),
+            discovery: node::discovery::Discovery::default(),
+            wall,
+        };
         // Each start uses a different random stream, and so gets a different actor.
         let rng = Rng::labelled(wall.0, "alone");
         let node = Node::start(self.now, start, control, rng).expect("memory reads succeed");

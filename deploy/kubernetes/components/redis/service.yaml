@@ -1,4 +1,4 @@
-# For Redis clients: any pod that is ready. The standby ports are not balanced: phpredis reaches them at the pods.
+# For Redis clients: any pod that is ready.
 apiVersion: v1
 kind: Service
 metadata:

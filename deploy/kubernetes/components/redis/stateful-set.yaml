@@ -12,9 +12,6 @@ spec:
               containerPort: 6379
             - name: redis-eventual
               containerPort: 6380
-            # The standby ports, through which phpredis fails over.
-            - containerPort: 27379
-            - containerPort: 27380
           env:
             - name: QUORATE_REDIS_PORT
               value: "6379"

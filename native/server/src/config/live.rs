@@ -7,7 +7,7 @@ use super::options::Options;
 use super::pages::PageRights;
 use super::settings::Settings;
 use super::sources::{self, SourceError};
-use crate::process::reload::Reload;
+use crate::process::reload::{self, Reload};
 
 /// Flags that take effect without a restart.
 const LIVE: [&str; 2] = ["allow-origin", "dashboard-write"];
@@ -60,8 +60,8 @@ impl Running {
 
 impl Reload for Running {
     fn reload(&self) -> Result<Option<String>, String> {
-        let fresh = self.sources.read().map_err(|error| error.to_string())?;
-        let settings = Settings::new(fresh.clone()).map_err(|error| error.to_string())?;
+        let fresh = self.sources.read().map_err(reload::unchanged)?;
+        let settings = Settings::new(fresh.clone()).map_err(reload::unchanged)?;
         let mut options = self.options.lock().unwrap_or_else(PoisonError::into_inner);
         let is_live = |name: &String| LIVE.contains(&name.as_str());
         let (live, fixed): (Vec<_>, Vec<_>) = options.differences(&fresh).into_iter().partition(is_live);

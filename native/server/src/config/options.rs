@@ -81,7 +81,7 @@ pub struct Options {
     /// Port for the Redis protocol on eventual keys [default: none]
     #[arg(long, value_name = "PORT", value_parser = clap::value_parser!(u16).range(1..))]
     pub(crate) redis_eventual_port: Option<u16>,
-    /// Distance from each Redis port to its standby port, through which phpredis fails over; 0 opens none [default: 21000]
+    /// Distance from each Redis port to its standby port, through which phpredis fails over; 0 opens none [default: 0]
     #[arg(long, value_name = "N")]
     pub(crate) redis_standby_offset: Option<u16>,
     /// IP address to listen on [default: 127.0.0.1]
@@ -97,7 +97,7 @@ pub struct Options {
     /// directory, or bootstraps a new one
     #[arg(long, alias = "seed-nodes", value_name = "HOST:PORT,..", value_delimiter = ',', value_parser = parse_endpoint)]
     pub(crate) seed_node: Option<Vec<Endpoint>>,
-    /// Where to look up the members of the cluster on every attempt to join: dns://NAME:PORT, or a registry in which
+    /// Where to look up the members of the cluster: dns://NAME:PORT, or a registry in which
     /// nodes register themselves, consul://HOST:PORT/NAME or etcd://HOST:PORT/NAME
     #[arg(long, value_name = "URL")]
     pub(crate) discovery_service: Option<DiscoveryService>,
@@ -108,7 +108,7 @@ pub struct Options {
     #[arg(long, value_name = "FILE")]
     pub(crate) discovery_tls_ca: Option<PathBuf>,
     /// Nodes that bootstrap the cluster together; the same list on every node. Only the first one bootstraps, once all
-    /// the others have asked to join and none belongs to a cluster [default: a node that finds no peer bootstraps a
+    /// the others have responded and none belongs to a cluster [default: a node that finds no peer bootstraps a
     /// cluster]
     #[arg(long, value_name = "NAME,..", value_delimiter = ',')]
     pub(crate) initial_nodes: Option<Vec<NodeId>>,

@@ -25,8 +25,6 @@ use crate::process::memory;
 /// The memory of a machine that does not report it.
 const ASSUMED_MEMORY_BYTES: usize = 2 * 1_024 * 1_024 * 1_024;
 
-/// The default of `--redis-standby-offset`. It avoids 16379 and 26379, the ports of Redis's cluster bus and of Sentinel.
-const REDIS_STANDBY_OFFSET: u16 = 21_000;
 /// The member tag with which a node publishes its Redis port for strong keys.
 pub(crate) const REDIS_PORT_TAG: &str = "redis_port";
 /// The member tag with which a node publishes its Redis port for eventual keys.
@@ -173,6 +171,9 @@ pub enum SettingsError {
     /// A Redis port is also given for something else.
     #[error("--redis-port and --redis-eventual-port each need a port of their own, but {0} is given twice")]
     SharedPort(u16),
+    /// A standby port has no valid number.
+    #[error("the standby of the Redis port {0} would be above 65535: lower --redis-standby-offset")]
+    StandbyPort(u16),
     /// A setting of Raft is out of range.
     #[error("{0} is out of range: {1}")]
     Raft(&'static str, RaftSettingsError),
@@ -212,8 +213,7 @@ impl Settings {
         if !gossip && (!given.is_empty() || discovery.is_some()) {
             return Err(SettingsError::SeedsWithoutGossip);
         }
-        let others = given.into_iter().map(|seed| seed.0).filter(|seed| !is_self(seed, &advertise, listen));
-        let seeds = others.chain(discovery.iter().map(|service| service.address().clone())).collect();
+        let seeds = given.into_iter().map(|seed| seed.0).filter(|seed| !is_self(seed, &advertise, listen)).collect();
         Ok(Self {
             data_dir: options.data_dir.clone().unwrap_or_else(|| PathBuf::from("data").join(node_id.as_str())),
             peer_compression: options.peer_compression.unwrap_or_default(),
@@ -240,7 +240,7 @@ impl Settings {
             audit_log: options.audit_log.clone(),
             redis_listen: options.redis_port.map(|port| SocketAddr::new(ip, port)),
             redis_eventual_listen: options.redis_eventual_port.map(|port| SocketAddr::new(ip, port)),
-            redis_standby_offset: options.redis_standby_offset.unwrap_or(REDIS_STANDBY_OFFSET),
+            redis_standby_offset: options.redis_standby_offset.unwrap_or(0),
             core: core_config(options)?,
             node_id,
             kv_listen,
@@ -259,6 +259,11 @@ impl Settings {
 }
 
 fn check_redis_ports(options: &Options, http_port: u16) -> Result<(), SettingsError> {
+    let offset = options.redis_standby_offset.unwrap_or(0);
+    let mut redis_ports = options.redis_port.into_iter().chain(options.redis_eventual_port);
+    if let Some(port) = redis_ports.find(|port| port.checked_add(offset).is_none()) {
+        return Err(SettingsError::StandbyPort(port));
+    }
     let all = [Some(http_port), options.kv_port, options.redis_port, options.redis_eventual_port];
     let shared = (2..all.len()).find_map(|index| all[index].filter(|port| all[..index].contains(&Some(*port))));
     shared.map_or(Ok(()), |port| Err(SettingsError::SharedPort(port)))
@@ -497,7 +502,7 @@ mod tests {
     fn the_discovery_service_is_a_seed_unless_seeds_are_disabled() {
         let service = || "dns://localhost:8080".parse().ok();
         let found = settings(|options| options.discovery_service = service()).expect("good");
-        assert_eq!(found.seeds.iter().map(Address::as_str).collect::<Vec<_>>(), ["localhost:8080"]);
+        assert_eq!(found.discovery, service());
         let bootstrap = settings(|options| {
             options.discovery_service = service();
             options.seed_node = Some(Vec::new());

@@ -67,7 +67,7 @@ pub(crate) struct DiscoveryService {
 }
 
 impl DiscoveryService {
-    /// Returns the host and port, which serve as the seed for all discovered members.
+    /// Returns the host and port.
     #[must_use]
     pub(crate) const fn address(&self) -> &Address {
         &self.address

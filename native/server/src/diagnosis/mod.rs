@@ -58,7 +58,7 @@ pub(crate) async fn warnings(runtime: &Runtime, given: Arc<Options>) -> Result<V
         let faults = [
             (NodeWarning::DUPLICATE_NODE, node.duplicate_warning()),
             (NodeWarning::FOREIGN_SEEDS, node.foreign_seeds_warning()),
-            (NodeWarning::TRANSFER_STALLED, describe_stall(stalled_for)),
+            (NodeWarning::TRANSFER_STALLED, node.blocked_pull_warning().or_else(|| describe_stall(stalled_for))),
             (NodeWarning::REGION_LAGGING, lagging),
         ];
         let settings = settings::not_applied(node, &given).map(|message| (NodeWarning::SETTING_NOT_APPLIED, message));

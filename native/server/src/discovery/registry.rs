@@ -9,6 +9,7 @@ use hyper::Method;
 use hyper::header::CONTENT_TYPE;
 use quorate_client::transport::plain_host;
 use quorate_core::id::{Address, NodeId};
+use quorate_core::node::discovery::{Entry, Listing};
 use serde_json::{Value, json};
 
 use crate::config::{Endpoint, RegistryKind, RegistrySettings, Settings};
@@ -21,32 +22,34 @@ const RENEW_INTERVAL: Duration = Duration::from_mins(1);
 const RETRY_INTERVAL: Duration = Duration::from_secs(2);
 /// The key of a Consul service's metadata that holds the node's name.
 const NODE_META: &str = "quorate_node_id";
-
-/// A registered node. One that an operator has added to Consul may have no name.
-pub(super) struct Entry {
-    pub(super) node: Option<NodeId>,
-    pub(super) address: Address,
-}
+/// The error of etcd's sign-in before `etcdctl auth enable`. Its HTTP status varies with the version.
+const AUTHENTICATION_OFF: &str = "authentication is not enabled";
 
 /// A node's client of its registry.
 pub(crate) struct Registry {
     settings: RegistrySettings,
     node: NodeId,
     address: Address,
-    failures: FailureLog,
+    registrations: FailureLog,
+    lookups: FailureLog,
 }
 
 impl Registry {
     pub(crate) fn of(settings: &Settings) -> Option<Self> {
-        let (node, address) = (settings.node_id.clone(), settings.advertise.clone());
-        Some(Self { settings: settings.integrations.registry.clone()?, node, address, failures: FailureLog::default() })
+        Some(Self {
+            settings: settings.integrations.registry.clone()?,
+            node: settings.node_id.clone(),
+            address: settings.advertise.clone(),
+            registrations: FailureLog::default(),
+            lookups: FailureLog::default(),
+        })
     }
 
     /// Registers this node now and every minute. Never returns.
     pub(crate) async fn keep_registered(&self) {
         loop {
             let result = self.register().await;
-            let registered = self.failures.note(format_args!("register in {}", self.settings.remote.url), result);
+            let registered = self.registrations.note(format_args!("register in {}", self.settings.remote.url), result);
             tokio::time::sleep(if registered.is_some() { RENEW_INTERVAL } else { RETRY_INTERVAL }).await;
         }
     }
@@ -82,15 +85,15 @@ impl Registry {
         format!("{}{separator}{}", self.settings.name, self.node)
     }
 
-    /// Returns the other nodes, or `None` after logging a failure. Malformed entries are skipped.
-    pub(super) async fn others(&self) -> Option<Vec<Entry>> {
+    /// Returns the registered nodes. Malformed entries are skipped.
+    pub(super) async fn list(&self) -> Listing {
         let result = match self.settings.kind {
             RegistryKind::Consul => self.list_consul().await,
             RegistryKind::Etcd => self.list_etcd().await,
         };
-        let mut entries = self.failures.note(format_args!("look up peers in {}", self.settings.remote.url), result)?;
-        entries.retain(|entry| entry.node.as_ref() != Some(&self.node) && entry.address != self.address);
-        Some(entries)
+        let entries = self.lookups.note(format_args!("look up peers in {}", self.settings.remote.url), result);
+        let error = self.lookups.current().or_else(|| self.registrations.current());
+        Listing { entries: entries.unwrap_or_default(), error }
     }
 
     async fn list_consul(&self) -> Result<Vec<Entry>, String> {
@@ -126,17 +129,23 @@ impl Registry {
         let credentials = match (self.settings.kind, self.settings.read_token()?) {
             (_, None) => None,
             (RegistryKind::Consul, Some(token)) => Some(("x-consul-token", token)),
-            (RegistryKind::Etcd, Some(token)) => Some(("authorization", self.etcd_token(token).await?)),
+            (RegistryKind::Etcd, Some(token)) => self.etcd_token(token).await?.map(|token| ("authorization", token)),
         };
         self.send(method, target, credentials, body).await
     }
 
-    /// Exchanges `USER:PASSWORD` for a token. It is not kept, because it expires within minutes.
-    async fn etcd_token(&self, credentials: String) -> Result<String, String> {
-        let Some((name, password)) = credentials.split_once(':') else { return Ok(credentials) };
+    /// Exchanges `USER:PASSWORD` for a token. It is not kept, because it expires within minutes. Returns `None` while etcd
+    /// requires none.
+    async fn etcd_token(&self, credentials: String) -> Result<Option<String>, String> {
+        let Some((name, password)) = credentials.split_once(':') else { return Ok(Some(credentials)) };
         let user = json!({ "name": name, "password": password });
-        let response = self.send(Method::POST, "/v3/auth/authenticate", None, Some(user)).await?;
-        Ok(response["token"].as_str().ok_or("the response to the sign-in has no token")?.into())
+        match self.send(Method::POST, "/v3/auth/authenticate", None, Some(user)).await {
+            Ok(response) => {
+                Ok(Some(response["token"].as_str().ok_or("the response to the sign-in has no token")?.into()))
+            }
+            Err(error) if error.contains(AUTHENTICATION_OFF) => Ok(None),
+            Err(error) => Err(error),
+        }
     }
 
     async fn send(

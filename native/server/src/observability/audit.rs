@@ -31,7 +31,7 @@ pub(crate) struct AuditLog {
 impl AuditLog {
     /// Opens the file, and reopens it after a rotation. Must be called inside a tokio runtime.
     pub(crate) fn open(path: &Path, node: NodeId, reloads: &Reloads) -> Result<Self, LogFileError> {
-        let file = logging::open_private(path)?;
+        let file = logging::open_other(path)?;
         reloads.add(file.clone());
         tokio::spawn(reload::follow(Arc::downgrade(&file)));
         Ok(Self { file, node, chain: None })

@@ -1,20 +1,23 @@
-//! Peer authentication for clusters that require client tokens but have neither a cluster secret nor certificates.
-//! Members prove that they have the member key, which they received when they joined. A new node proves that it has an
-//! admin token.
+//! What a peer must prove: every credential that this node is configured with.
 //!
-//! Older releases cannot authenticate. Until the cluster reaches [`ClusterVersion::PEER_AUTHENTICATION`], a known
-//! member is therefore admitted by its name and address alone.
+//! The TLS handshake checks the certificate, and a first challenge the secret. A second one checks the tokens: a current
+//! member proves the member key, which it received when it joined, and any other node an admin token.
+//!
+//! Older releases skip the second challenge if they have a certificate or a secret, and the oldest ones always. Until the
+//! upgrade is finished, such a member passes it by its name and address alone.
 
-use std::collections::HashSet;
+use std::collections::{HashMap, HashSet};
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, Mutex};
 
 use quorate_core::cluster_version::ClusterVersion;
-use quorate_core::id::NodeId;
+use quorate_core::id::{Address, NodeId};
 
-use super::handshake::Hello;
-use super::secret::Key;
+use super::handshake::{Hello, Offer};
+use super::secret::{Key, Secret};
 use super::{Shared, locked};
+use crate::security::revocations::{Authorities, Revocations};
+use crate::security::tls::TlsClient;
 use crate::security::tokens::Tokens;
 
 /// The maximum number of keys that a node tries. Their proofs must fit in one handshake frame.
@@ -22,62 +25,102 @@ const KEYS_MAX: usize = 101;
 /// The maximum number of unauthenticated seeds that are remembered.
 const SEEDS_MAX: usize = 1_024;
 
-/// The credentials of this node.
+/// The credentials that this node is configured with.
 #[derive(Default)]
-pub(super) struct Credentials {
-    tokens: Option<Arc<Tokens>>,
-    member_key: Mutex<Option<Key>>,
+pub(crate) struct PeerCredentials {
+    pub(crate) tls: Option<TlsClient>,
+    pub(crate) secret: Option<Secret>,
+    pub(crate) tokens: Option<Arc<Tokens>>,
+    pub(crate) revocations: Revocations,
+}
+
+/// The nodes that need no admin token.
+#[derive(Default)]
+pub(super) struct Members {
+    pub(super) key: Mutex<Option<Key>>,
+    /// The current members. A removed node still knows the key.
+    pub(super) trusted: Mutex<HashMap<NodeId, Address>>,
     /// Unauthenticated peers that this node has connected to. They respond on connections of their own.
     dialed: Mutex<HashSet<NodeId>>,
 }
 
-impl Credentials {
-    pub(super) fn new(tokens: Option<Arc<Tokens>>) -> Self {
-        Self { tokens, ..Self::default() }
-    }
-
-    /// Returns true if peers must authenticate.
-    pub(super) const fn are_required(&self) -> bool {
-        self.tokens.is_some()
-    }
-
-    pub(super) fn set_member_key(&self, key: [u8; 32]) {
-        *locked(&self.member_key) = Some(Key::new(&key));
-    }
-
-    /// Returns the keys that authenticate a peer. One in common is enough.
-    pub(super) fn keys(&self) -> Vec<Key> {
-        let of_tokens = self.tokens.iter().flat_map(|tokens| tokens.join_keys()).map(|key| Key::new(&key));
-        locked(&self.member_key).clone().into_iter().chain(of_tokens).take(KEYS_MAX).collect()
-    }
+/// The credentials on which a connection rests.
+#[derive(Clone)]
+pub(super) struct Proven {
+    pub(super) authorities: Authorities,
+    pub(super) secret: Option<Key>,
+    /// The member key or an admin token.
+    pub(super) token: Option<Key>,
 }
 
 impl<R> Shared<R> {
-    /// Returns true if a peer is exempt from authentication: it runs an older release, and either the upgrade is
+    pub(super) const fn requires_tokens(&self) -> bool {
+        self.credentials.tokens.is_some()
+    }
+
+    /// Returns true if the handshake with a peer includes the second challenge.
+    pub(super) fn exchanges_tokens(&self, offer: Offer) -> bool {
+        let is_supported =
+            self.credentials.secret.is_none() || offer.max_cluster_version >= ClusterVersion::ALL_CREDENTIALS;
+        offer.authenticates && is_supported
+    }
+
+    pub(super) fn secret_keys(&self) -> Vec<Key> {
+        self.credentials.secret.as_ref().map(Secret::keys).unwrap_or_default()
+    }
+
+    /// Returns the keys of the second challenge with a peer. One in common is enough.
+    pub(super) fn token_keys(&self, peer: &NodeId) -> Vec<Key> {
+        let is_trusted = locked(&self.members.trusted).contains_key(peer);
+        let member_key = locked(&self.members.key).clone().filter(|_| is_trusted);
+        let of_tokens = self.credentials.tokens.iter().flat_map(|tokens| tokens.join_keys()).map(|key| Key::new(&key));
+        member_key.into_iter().chain(of_tokens).take(KEYS_MAX).collect()
+    }
+
+    /// Returns once a credential of a connection is no longer valid.
+    pub(super) async fn until_revoked(&self, peer: &NodeId, proven: &Proven) {
+        let mut revocations = self.credentials.revocations.subscribe();
+        loop {
+            let is_valid = *revocations.borrow_and_update() == proven.authorities
+                && proven.secret.as_ref().is_none_or(|key| self.secret_keys().contains(key))
+                && (!self.requires_tokens()
+                    || proven.token.as_ref().is_none_or(|key| self.token_keys(peer).contains(key)));
+            if !is_valid {
+                return;
+            }
+            revocations.changed().await.expect("this node holds the sender");
+        }
+    }
+
+    /// Returns true if a peer is exempt from the second challenge: it runs an older release, and either the upgrade is
     /// unfinished or this node has neither data nor peers.
     fn tolerates(&self, max_cluster_version: ClusterVersion) -> bool {
-        let needed = ClusterVersion::new(self.needed.load(Ordering::Relaxed));
-        max_cluster_version.max(needed) < ClusterVersion::PEER_AUTHENTICATION
+        let has_other = self.credentials.tls.is_some() || self.credentials.secret.is_some();
+        let since = if has_other { ClusterVersion::ALL_CREDENTIALS } else { ClusterVersion::PEER_AUTHENTICATION };
+        max_cluster_version.max(ClusterVersion::new(self.needed.load(Ordering::Relaxed))) < since
     }
 
-    /// Returns true if an inbound connection is admitted without authentication.
-    pub(super) fn admits_unauthenticated(&self, hello: &Hello, max_cluster_version: ClusterVersion) -> bool {
-        let is_known = || match locked(&self.book).get(&hello.node) {
-            Some(address) => *address == hello.address,
-            None => locked(&self.credentials.dialed).contains(&hello.node),
+    /// Returns true if an inbound connection is admitted without a token.
+    pub(super) fn admits_without_token(&self, hello: &Hello, max_cluster_version: ClusterVersion) -> bool {
+        let is_known = || match locked(&self.members.trusted).get(&hello.node) {
+            Some(address) if *address == hello.address => true,
+            // It has restarted at another address, and has proven its certificate or the secret.
+            Some(_) => self.credentials.tls.is_some() || self.credentials.secret.is_some(),
+            None => locked(&self.members.dialed).contains(&hello.node),
         };
-        !self.credentials.are_required() || self.tolerates(max_cluster_version) && is_known()
+        !self.requires_tokens() || self.tolerates(max_cluster_version) && is_known()
     }
 
-    /// Returns true if an outbound connection may be used without authentication.
-    pub(super) fn dials_unauthenticated(&self, peer: &NodeId, max_cluster_version: ClusterVersion) -> bool {
-        if !self.credentials.are_required() {
+    /// Returns true if an outbound connection may be used without a token.
+    pub(super) fn dials_without_token(&self, peer: &NodeId, max_cluster_version: ClusterVersion) -> bool {
+        if !self.requires_tokens() {
             return true;
         }
-        let (is_tolerated, mut dialed) = (self.tolerates(max_cluster_version), locked(&self.credentials.dialed));
+        let is_tolerated = self.tolerates(max_cluster_version);
+        let mut dialed = locked(&self.members.dialed);
         if is_tolerated && dialed.len() < SEEDS_MAX && dialed.insert(peer.clone()) {
             tracing::warn!(
-                "{peer} runs an older release, and is trusted without authentication until the upgrade is finished"
+                "{peer} runs an older release, and is trusted without a token until the upgrade is finished"
             );
         }
         is_tolerated
@@ -87,7 +130,7 @@ impl<R> Shared<R> {
 /// Returns the reason why `guarded`, which requires tokens, rejects `other`.
 pub(super) fn rejection(guarded: &NodeId, other: &NodeId) -> String {
     format!(
-        "{guarded} requires tokens, and {other} has not proven that it is a member or has one of its admin tokens: start \
-         both with the same --tokens-file. A release before 0.2.0 is admitted only as a member, at its known address"
+        "{guarded} requires tokens, and {other} has not proven that it is a current member or has one of its admin \
+         tokens: start both with the same --tokens-file, and the same release"
     )
 }

@@ -13,13 +13,14 @@ use hyper::header::HOST;
 use hyper::upgrade::Upgraded;
 use hyper::{Request, Response, StatusCode};
 use hyper_util::rt::TokioIo;
-use quorate_core::cluster_version::ClusterVersion;
 use quorate_core::id::{Address, ClusterId, NodeId};
 use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt as _};
 use tokio::net::{TcpStream, lookup_host};
 use tokio::time::{Instant, sleep, timeout};
 
+use super::credentials::Proven;
 use super::frame::{self, FrameError};
+use super::greeting::DIFFERENT_SECRETS;
 use super::handshake::{self, HELLO_BYTES_MAX, HandshakeError, Hello, Lane, Offer, Verdict};
 use super::secret::{Key, Proof, Side};
 use super::socket::{Reset, Socket};
@@ -55,6 +56,8 @@ pub(super) enum ConnectError {
     Handshake(#[from] HandshakeError),
     #[error("{0}")]
     Frame(#[from] FrameError),
+    #[error("this node's --peer-secret-file holds no secret")]
+    NoSecret,
     #[error("{node} rejected this node: {reason}")]
     Refused { node: NodeId, reason: String },
     #[error("{node} is incompatible: {reason}")]
@@ -65,6 +68,7 @@ pub(super) enum ConnectError {
 pub(super) struct Open {
     pub(super) peer: NodeId,
     pub(super) offer: Offer,
+    pub(super) proven: Proven,
     /// The cluster ID that this node has presented.
     pub(super) presented: Option<ClusterId>,
     /// An upper bound of the round trip.
@@ -95,21 +99,24 @@ impl<R: Receive> Dialer<R> {
         result
     }
 
+    /// Tries the secrets in turn: during a rotation, the peer may have only some of them.
     async fn connect_by_any_secret(&self) -> Result<Open, ConnectError> {
-        let refused = match self.connect_by(0).await {
-            Err(error @ ConnectError::Refused { .. }) => error,
-            result => return result,
-        };
-        // During a secret rotation, the peer may still have only the previous secret.
-        let secret = self.shared.identity.secret.as_ref();
-        if secret.is_none_or(|secret| secret.known_at(ClusterVersion::NEWEST).len() == 1) {
-            return Err(refused);
+        let mut secrets = self.shared.secret_keys().into_iter();
+        let first = secrets.next();
+        if first.is_none() && self.shared.credentials.secret.is_some() {
+            return Err(ConnectError::NoSecret);
         }
-        self.connect_by(1).await.map_err(|_| refused)
+        let mut result = self.connect_by(first).await;
+        while let Err(ConnectError::Refused { reason, .. }) = &result
+            && reason.contains(DIFFERENT_SECRETS)
+            && let Some(secret) = secrets.next()
+        {
+            result = self.connect_by(Some(secret)).await;
+        }
+        result
     }
 
-    /// Connects with the currently valid secret at index `secret`.
-    async fn connect_by(&self, secret: usize) -> Result<Open, ConnectError> {
+    async fn connect_by(&self, secret: Option<Key>) -> Result<Open, ConnectError> {
         let connecting = async {
             let addresses: Vec<SocketAddr> = lookup_host(self.address.as_str()).await?.collect();
             first_of_attempts(|| TcpStream::connect(&addresses[..])).await
@@ -119,12 +126,13 @@ impl<R: Receive> Dialer<R> {
         timeout(self.handshake_timeout, handshake).await.unwrap_or(Err(ConnectError::Unresponsive))
     }
 
-    async fn handshake(&self, socket: Socket, secret: usize) -> Result<Open, ConnectError> {
+    async fn handshake(&self, socket: Socket, secret: Option<Key>) -> Result<Open, ConnectError> {
+        let authorities = self.shared.credentials.revocations.authorities();
         let (reset, presented, began) = (socket.reset(), *self.shared.cluster.borrow(), Instant::now());
         let response = self.request_upgrade(socket, presented).await?;
         let upgraded = Instant::now();
-        let offer = Offer::of(response.headers(), self.shared.credentials.are_required());
-        let Offer { max_cluster_version, authenticates, .. } = offer;
+        let offer = Offer::of(response.headers(), self.shared.requires_tokens());
+        let max_cluster_version = offer.max_cluster_version;
         let mut stream = TokioIo::new(hyper::upgrade::on(response).await?);
         let hello = handshake::encode(&Hello {
             cluster: self.shared.identity.cluster.clone(),
@@ -133,25 +141,29 @@ impl<R: Receive> Dialer<R> {
             address: self.shared.identity.address.clone(),
             lane: self.lane.announced(),
             nonce: handshake::nonce()?,
-            has_secret: self.shared.identity.secret.is_some(),
+            has_secret: secret.is_some(),
         });
-        let secrets =
-            self.shared.identity.secret.as_ref().map(|secret| secret.known_at(max_cluster_version)).unwrap_or_default();
-        let (peer, is_authenticated) = if authenticates && secrets.is_empty() {
-            self.authenticate(&mut stream, &hello).await?
-        } else {
-            (self.agree(&mut stream, &hello, secrets.get(secret)).await?, false)
+        let first = exchange(&mut stream, &hello).await?;
+        let (peer, token) = match (&secret, self.shared.exchanges_tokens(offer)) {
+            (None, false) => (welcome(&first)?.0, None),
+            (None, true) => self.prove_token(&mut stream, &hello, &first).await?,
+            (Some(secret), false) => (prove_secret(&mut stream, &hello, &first, secret).await?, None),
+            (Some(secret), true) => {
+                prove_secret(&mut stream, &hello, &first, secret).await?;
+                let second = read(&mut stream).await?;
+                self.prove_token(&mut stream, &hello, &second).await?
+            }
         };
         if let Some(reason) = self.shared.too_old(max_cluster_version) {
             return Err(ConnectError::TooOld { node: peer, reason });
         }
-        if !is_authenticated && !self.shared.dials_unauthenticated(&peer, max_cluster_version) {
+        if token.is_none() && !self.shared.dials_without_token(&peer, max_cluster_version) {
             let reason = credentials::rejection(&self.shared.identity.node, &peer);
             return Err(ConnectError::Refused { node: peer, reason });
         }
         let round_trip = upgraded.elapsed().min(upgraded - began);
-        self.shared.report_version(&peer, &self.address, offer).await;
-        Ok(Open { peer, offer, presented, round_trip, stream, reset })
+        self.shared.report_version(&peer, offer).await;
+        Ok(Open { peer, offer, proven: Proven { authorities, secret, token }, presented, round_trip, stream, reset })
     }
 
     async fn request_upgrade(
@@ -159,7 +171,7 @@ impl<R: Receive> Dialer<R> {
         socket: Socket,
         cluster: Option<ClusterId>,
     ) -> Result<Response<hyper::body::Incoming>, ConnectError> {
-        let stream = tls::over(self.shared.identity.tls.as_ref(), socket, self.address.as_str()).await;
+        let stream = tls::over(self.shared.credentials.tls.as_ref(), socket, self.address.as_str()).await;
         let stream = stream.map_err(ConnectError::Tls)?;
         let (mut sender, connection) = hyper::client::conn::http1::handshake(TokioIo::new(stream)).await?;
         tokio::spawn(connection.with_upgrades());
@@ -173,56 +185,50 @@ impl<R: Receive> Dialer<R> {
         Ok(response)
     }
 
-    /// Sends the hello and a proof of each credential. Returns the peer, and true if it has proven one of them in turn.
-    async fn authenticate(
+    /// Responds to a challenge with a proof of each key. Returns the peer, and the key that it has proven in turn.
+    async fn prove_token(
         &self,
         stream: &mut (impl AsyncRead + AsyncWrite + Unpin),
         hello: &[u8],
-    ) -> Result<(NodeId, bool), ConnectError> {
-        let (challenge, keys) = (exchange(stream, hello).await?, self.shared.credentials.keys());
-        let mut verdict = handshake::decode(&challenge)?;
-        if matches!(verdict, Verdict::Challenge { .. }) {
-            let proofs: Vec<Proof> = keys.iter().map(|key| key.proof(Side::Opener, hello, &challenge)).collect();
-            verdict = handshake::decode(&exchange(stream, &handshake::encode(&proofs)).await?)?;
-        }
-        let is_valid = |proof: Proof| keys.iter().any(|key| key.is_proof(&proof, Side::Accepter, hello, &challenge));
-        match verdict {
-            Verdict::Welcome { node, proof } => Ok((node, proof.is_some_and(is_valid))),
-            Verdict::Refused { node, reason } => Err(ConnectError::Refused { node, reason }),
-            Verdict::Challenge { .. } => Err(HandshakeError::Malformed.into()),
-        }
-    }
-
-    /// Sends the hello and, if there is a cluster secret, runs the mutual challenge-response. Returns the peer's name.
-    async fn agree(
-        &self,
-        stream: &mut (impl AsyncRead + AsyncWrite + Unpin),
-        hello: &[u8],
-        secret: Option<&Key>,
-    ) -> Result<NodeId, ConnectError> {
-        let mut response = exchange(stream, hello).await?;
-        let mut verdict = handshake::decode(&response)?;
-        let mut challenged = None;
-        if let (Verdict::Challenge { .. }, Some(secret)) = (&verdict, secret) {
-            let challenge = response;
-            response = exchange(stream, &handshake::encode(&secret.proof(Side::Opener, hello, &challenge))).await?;
-            verdict = handshake::decode(&response)?;
-            challenged = Some(challenge);
-        }
-        let is_proven = |proof: Option<Proof>| match (secret, &challenged, proof) {
-            (None, None, None) => true,
-            (Some(secret), Some(challenge), Some(proof)) => secret.is_proof(&proof, Side::Accepter, hello, challenge),
-            _ => false,
+        challenge: &[u8],
+    ) -> Result<(NodeId, Option<Key>), ConnectError> {
+        let Verdict::Challenge { node, .. } = handshake::decode(challenge)? else {
+            return Ok((welcome(challenge)?.0, None));
         };
-        match verdict {
-            Verdict::Welcome { node, proof } if is_proven(proof) => Ok(node),
-            Verdict::Welcome { node, .. } | Verdict::Challenge { node, .. } => {
-                let reason = "it did not authenticate with the cluster secret: start both with the same \
-                              --peer-secret-file";
-                Err(ConnectError::Refused { node, reason: reason.into() })
-            }
-            Verdict::Refused { node, reason } => Err(ConnectError::Refused { node, reason }),
+        let keys = self.shared.token_keys(&node);
+        let proofs: Vec<Proof> = keys.iter().map(|key| key.proof(Side::Opener, hello, challenge)).collect();
+        let (_, proof) = welcome(&exchange(stream, &handshake::encode(&proofs)).await?)?;
+        let is_proven = |key: &Key| proof.is_some_and(|proof| key.is_proof(&proof, Side::Accepter, hello, challenge));
+        Ok((node, keys.into_iter().find(is_proven)))
+    }
+}
+
+/// Responds to a challenge with a proof of the secret, which the peer must prove in turn. Returns the peer.
+async fn prove_secret(
+    stream: &mut (impl AsyncRead + AsyncWrite + Unpin),
+    hello: &[u8],
+    challenge: &[u8],
+    secret: &Key,
+) -> Result<NodeId, ConnectError> {
+    let (node, proof) = match handshake::decode(challenge)? {
+        Verdict::Challenge { .. } => {
+            welcome(&exchange(stream, &handshake::encode(&secret.proof(Side::Opener, hello, challenge))).await?)?
         }
+        Verdict::Welcome { .. } | Verdict::Refused { .. } => (welcome(challenge)?.0, None),
+    };
+    if proof.is_some_and(|proof| secret.is_proof(&proof, Side::Accepter, hello, challenge)) {
+        return Ok(node);
+    }
+    let reason = "it did not authenticate with the cluster secret: start both with the same --peer-secret-file";
+    Err(ConnectError::Refused { node, reason: reason.into() })
+}
+
+/// Decodes a verdict that must accept the connection. Returns the peer and its proof.
+fn welcome(frame: &[u8]) -> Result<(NodeId, Option<Proof>), ConnectError> {
+    match handshake::decode(frame)? {
+        Verdict::Welcome { node, proof } => Ok((node, proof)),
+        Verdict::Refused { node, reason } => Err(ConnectError::Refused { node, reason }),
+        Verdict::Challenge { .. } => Err(HandshakeError::Malformed.into()),
     }
 }
 
@@ -244,6 +250,10 @@ async fn first_of_attempts<F: Future>(attempt: impl Fn() -> F) -> F::Output {
 async fn exchange(stream: &mut (impl AsyncRead + AsyncWrite + Unpin), request: &[u8]) -> Result<Bytes, ConnectError> {
     frame::write(stream, request).await?;
     stream.flush().await?;
+    read(stream).await
+}
+
+async fn read(stream: &mut (impl AsyncRead + Unpin)) -> Result<Bytes, ConnectError> {
     Ok(frame::read(stream, HELLO_BYTES_MAX).await?.ok_or(HandshakeError::Malformed)?)
 }
 

@@ -1,4 +1,4 @@
-//! The peer handshake: each side identifies itself, authenticates if there is a cluster secret, and accepts or rejects
+//! The peer handshake: each side identifies itself, proves its credentials, and accepts or rejects
 //! the other. Every handshake frame starts with the protocol version, in a format that all releases can read.
 //! Membership is decided by the core, not here.
 

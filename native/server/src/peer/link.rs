@@ -143,7 +143,7 @@ enum Ended {
     Broken,
     /// It stalled, and this new one works.
     Replaced(Box<Open>),
-    /// This node has entered another cluster since the handshake.
+    /// This node has entered another cluster since the handshake, or a credential was revoked.
     Outdated,
     /// The link is idle.
     Unused,
@@ -204,14 +204,16 @@ impl<R: Receive> Task<R> {
     async fn send_over(&mut self, mut open: Open, first: Queued) -> Ended {
         let mut first = Some(first);
         loop {
-            let Open { peer, offer, presented, round_trip, stream, reset } = open;
+            let Open { peer, offer, proven, presented, round_trip, stream, reset } = open;
             tracing::debug!("connected to {peer} at {} ({:?})", self.dialer.address, self.dialer.lane);
             let flight = Flight::new(offer.acking, self.dialer.lane.is_bulk(), round_trip);
             let (from, to) = tokio::io::split(stream);
             let (mut acks, mut to) = (Acks::new(from, &flight), Writer::new(Windowed(to, &flight)));
             let next = self.queue.skip_stale(first.take());
+            let shared = self.queue.shared.clone();
             let ended = tokio::select! {
                 biased;
+                () = shared.until_revoked(&peer, &proven) => Ended::Outdated,
                 ended = supervise(&mut self.dialer, &mut acks, offer.acking) => ended,
                 ended = self.queue.pump(&mut to, (&peer, offer), presented, next) => ended,
             };

@@ -7,6 +7,7 @@ mod compression;
 mod credentials;
 mod dial;
 mod frame;
+mod greeting;
 mod handshake;
 mod inbound;
 mod link;
@@ -23,7 +24,9 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use callers::Callers;
-use credentials::Credentials;
+use credentials::Members;
+pub(crate) use credentials::PeerCredentials;
+use dial::{ConnectError, Dialer};
 use handshake::Offer;
 #[cfg(any(test, fuzzing))]
 pub(crate) use handshake::read_any as read_first_frame;
@@ -31,14 +34,13 @@ use hyper::HeaderMap;
 use link::{Link, Parcel, Unsent};
 use quorate_core::cluster_version::ClusterVersion;
 use quorate_core::id::{Address, ClusterId, ClusterName, NodeId};
+use quorate_core::node::{Invitee, JoinError};
 use quorate_storage::locked;
 use socket2::{SockRef, TcpKeepalive};
 use tokio::net::TcpStream;
 use tokio::sync::watch;
 
 use crate::config::PeerCompression;
-use crate::security::tls::TlsClient;
-use crate::security::tokens::Tokens;
 pub(crate) use handshake::{Lane, PATH, UPGRADE};
 pub(crate) use inbound::Objection;
 pub(crate) use secret::{Secret, SecretError};
@@ -49,7 +51,7 @@ const LINKS_MAX: usize = 4_096;
 /// The maximum number of warnings about peers that are remembered to suppress repeats.
 const WARNINGS_MAX: usize = 1_024;
 
-/// The identity and credentials that this node presents to its peers.
+/// The identity that this node presents to its peers.
 #[derive(Clone, Debug)]
 pub(crate) struct PeerIdentity {
     /// The node's name.
@@ -60,10 +62,6 @@ pub(crate) struct PeerIdentity {
     pub(crate) address: Address,
     /// A random id of this process, new at each start.
     pub(crate) instance: u64,
-    /// The cluster secret, if one is required.
-    pub(crate) secret: Option<Secret>,
-    /// The TLS client for outbound connections, if TLS is enabled.
-    pub(crate) tls: Option<TlsClient>,
 }
 
 /// A handler for inbound messages and peer events.
@@ -78,13 +76,8 @@ pub(crate) trait Receive: Send + Sync + 'static {
         objection: &Objection,
     ) -> impl Future<Output = Result<(), String>> + Send;
 
-    /// Reports a peer's address and the highest cluster version that it supports, before any of its messages.
-    fn speaks(
-        &self,
-        node: &NodeId,
-        address: &Address,
-        cluster_version: ClusterVersion,
-    ) -> impl Future<Output = ()> + Send;
+    /// Reports the highest cluster version that a peer supports, before any of its messages.
+    fn speaks(&self, node: &NodeId, cluster_version: ClusterVersion) -> impl Future<Output = ()> + Send;
 
     /// Reports that the peer at `address` has rejected this node.
     fn refused(&self, by: &NodeId, address: &Address, reason: &str) -> impl Future<Output = ()> + Send;
@@ -126,7 +119,8 @@ struct Shared<R> {
     receiver: R,
     counters: PeerCounters,
     callers: Callers,
-    credentials: Credentials,
+    credentials: PeerCredentials,
+    members: Members,
     compression: Mutex<compression::Policy>,
     /// The addresses of members.
     book: Mutex<HashMap<NodeId, Address>>,
@@ -139,11 +133,10 @@ struct Shared<R> {
 
 impl<R: Receive> Peers<R> {
     /// Creates a transport without connections. Must be called inside the tokio runtime that will run them.
-    /// Without a secret or TLS, peers authenticate with the client `tokens`, if the node requires any.
-    pub(crate) fn new(identity: PeerIdentity, receiver: R, tokens: Option<Arc<Tokens>>) -> Self {
-        let tokens = tokens.filter(|_| identity.secret.is_none() && identity.tls.is_none());
+    pub(crate) fn new(identity: PeerIdentity, credentials: PeerCredentials, receiver: R) -> Self {
         Self(Arc::new(Shared {
-            credentials: Credentials::new(tokens),
+            credentials,
+            members: Members::default(),
             identity,
             cluster: watch::Sender::new(None),
             receiver,
@@ -188,7 +181,30 @@ impl<R: Receive> Peers<R> {
 
     /// Sets the key by which the members of this node's cluster authenticate each other.
     pub(crate) fn set_member_key(&self, key: [u8; 32]) {
-        self.0.credentials.set_member_key(key);
+        *locked(&self.0.members.key) = Some(secret::Key::new(&key));
+    }
+
+    /// Sets the nodes that the member key authenticates.
+    pub(crate) fn set_trusted(&self, members: HashMap<NodeId, Address>) {
+        let mut trusted = locked(&self.0.members.trusted);
+        let has_lost = trusted.keys().any(|node| !members.contains_key(node));
+        *trusted = members;
+        drop(trusted);
+        if has_lost {
+            self.0.credentials.revocations.announce();
+        }
+    }
+
+    /// Asks the node at an address for its name, by a handshake without messages.
+    pub(crate) async fn identify(&self, address: Address) -> Result<Invitee, JoinError> {
+        let mut dialer = Dialer::new(self.0.clone(), address.clone(), Lane::Membership);
+        match Box::pin(dialer.connect()).await {
+            Ok(open) => Ok(Invitee { node: open.peer, address, cluster: open.offer.cluster }),
+            Err(error @ (ConnectError::Refused { .. } | ConnectError::TooOld { .. })) => {
+                Err(JoinError::Refused(error.to_string()))
+            }
+            Err(error) => Err(JoinError::Unreachable { address, cause: error.to_string() }),
+        }
     }
 
     /// Sends a batch of messages to a member. Drops them if its address is unknown or the queue is full.
@@ -256,10 +272,10 @@ impl<R: Receive> Shared<R> {
     }
 
     /// Reports a peer's cluster version, unless the peer only shares its name with a member.
-    async fn report_version(&self, node: &NodeId, address: &Address, offer: Offer) {
+    async fn report_version(&self, node: &NodeId, offer: Offer) {
         let is_namesake = self.is_foreign(offer) && locked(&self.book).contains_key(node);
         if !is_namesake {
-            self.receiver.speaks(node, address, offer.max_cluster_version).await;
+            self.receiver.speaks(node, offer.max_cluster_version).await;
         }
     }
 
@@ -282,7 +298,7 @@ impl<R> Shared<R> {
     /// Returns this side's headers of the HTTP upgrade.
     fn offer(&self, cluster: Option<ClusterId>) -> HeaderMap {
         let accepts_lz4 = locked(&self.compression).mode != PeerCompression::Off;
-        handshake::offer(self.credentials.are_required(), accepts_lz4, cluster)
+        handshake::offer(self.requires_tokens(), accepts_lz4, cluster)
     }
 
     /// Returns true if a peer is known to belong to another cluster.

@@ -1,27 +1,26 @@
 //! The cluster secret. Both sides of a connection prove that they have it by challenge-response, without sending it. A
 //! proof is a MAC over both sides' handshake frames, which include two fresh nonces, so it cannot be replayed.
 //!
-//! The secret is reloaded when its file changes. The previous one stays valid for a while, because nodes do not all
-//! rotate at once.
+//! The file is reloaded when it changes. It can list several secrets, because nodes do not all rotate at once.
 
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, PoisonError, RwLock};
-use std::time::{Duration, Instant};
+use std::sync::{Arc, Mutex};
 use std::{fmt, fs, io};
 
 use hmac::{Hmac, KeyInit as _, Mac as _};
-use quorate_core::cluster_version::ClusterVersion;
+use quorate_storage::locked;
 use sha2::Sha256;
 
 use crate::process::reload::{self, Reload};
+use crate::security::revocations::Revocations;
 use crate::text;
 
-/// The time for which the previous secret stays valid after a rotation.
-const ROTATION_GRACE: Duration = Duration::from_secs(3_600);
 /// The minimum length. A shorter secret could be found by brute force.
 const SECRET_BYTES_MIN: usize = 16;
-/// The maximum length.
+/// The maximum length of the file.
 const SECRET_BYTES_MAX: usize = 4_096;
+/// The beginnings of lines that anyone could guess: comments, and the frames of PEM and JSON.
+const PREDICTABLE: [&str; 3] = ["#", "-----", "\""];
 
 /// An error while loading the cluster secret.
 #[derive(Debug, thiserror::Error)]
@@ -48,30 +47,17 @@ pub enum SecretError {
     },
 }
 
-/// The cluster secret, kept in sync with its file. Clones share their state.
+/// The cluster secrets, kept in sync with their file. Clones share their state.
 #[derive(Clone)]
 pub(crate) struct Secret(Arc<Current>);
 
 struct Current {
     path: PathBuf,
-    known: RwLock<Known>,
+    keys: Mutex<Vec<Key>>,
+    revocations: Revocations,
 }
 
-struct Known {
-    newest: Keys,
-    /// The previous secret, and the time of the rotation.
-    before: Option<(Keys, Instant)>,
-}
-
-/// The keys derived from one secret.
-#[derive(Clone)]
-struct Keys {
-    key: Key,
-    /// The key for releases of the first cluster version, which treat a byte-order mark as part of the secret.
-    key_of_first: Key,
-}
-
-/// The MAC key of a secret, as releases of one cluster version derive it.
+/// The MAC key of a credential.
 #[derive(Clone)]
 pub(super) struct Key(Hmac<Sha256>);
 
@@ -92,21 +78,12 @@ pub(super) enum Side {
 pub(super) type Proof = [u8; 32];
 
 impl Secret {
-    /// Reads the secret from a file, and reloads it on every change until the result is dropped. Must be called inside
+    /// Reads the secrets from a file, and reloads it on every change until the result is dropped. Must be called inside
     /// a tokio runtime.
-    pub(crate) fn watch(path: PathBuf) -> Result<Self, SecretError> {
-        let secret = Self::of(read(&path)?, path);
-        tokio::spawn(reload::follow(Arc::downgrade(&secret.0)));
-        Ok(secret)
-    }
-
-    #[cfg(test)]
-    pub(super) fn new(secret: &[u8]) -> Self {
-        Self::of(Keys { key: Key::new(secret), key_of_first: Key::new(secret) }, PathBuf::new())
-    }
-
-    fn of(newest: Keys, path: PathBuf) -> Self {
-        Self(Arc::new(Current { path, known: RwLock::new(Known { newest, before: None }) }))
+    pub(crate) fn watch(path: PathBuf, revocations: Revocations) -> Result<Self, SecretError> {
+        let current = Arc::new(Current { keys: Mutex::new(read(&path)?), path, revocations });
+        tokio::spawn(reload::follow(Arc::downgrade(&current)));
+        Ok(Self(current))
     }
 
     /// Returns a handle that reloads the file.
@@ -114,48 +91,63 @@ impl Secret {
         self.0.clone()
     }
 
-    /// Returns the currently valid keys for a peer at cluster version `cluster_version`, newest first.
-    pub(super) fn known_at(&self, cluster_version: ClusterVersion) -> Vec<Key> {
-        let known = self.0.known.read().unwrap_or_else(PoisonError::into_inner);
-        let before = known.before.as_ref().filter(|(_, changed)| changed.elapsed() < ROTATION_GRACE);
-        let good = [Some(&known.newest), before.map(|(keys, _)| keys)];
-        let at_cluster_version =
-            |keys: &Keys| if cluster_version == ClusterVersion::FIRST { &keys.key_of_first } else { &keys.key }.clone();
-        good.into_iter().flatten().map(at_cluster_version).collect()
+    /// Returns the keys of the valid secrets.
+    pub(super) fn keys(&self) -> Vec<Key> {
+        locked(&self.0.keys).clone()
+    }
+}
+
+impl Current {
+    /// Returns true if the keys have changed.
+    fn replace(&self, fresh: Vec<Key>) -> bool {
+        let mut keys = locked(&self.keys);
+        let is_changed = *keys != fresh;
+        *keys = fresh;
+        drop(keys);
+        if is_changed {
+            self.revocations.announce();
+        }
+        is_changed
     }
 }
 
 impl Reload for Current {
     fn reload(&self) -> Result<Option<String>, String> {
-        let fresh = read(&self.path).map_err(|error| error.to_string())?;
-        let mut known = self.known.write().unwrap_or_else(PoisonError::into_inner);
-        if known.newest == fresh {
-            return Ok(None);
+        match read(&self.path) {
+            Ok(fresh) => Ok(self.replace(fresh).then(|| "the cluster secret has changed".into())),
+            Err(error @ SecretError::Unreadable { .. }) => Err(reload::unchanged(error)),
+            Err(error @ SecretError::Length { .. }) => {
+                self.replace(Vec::new());
+                Err(format!("{error}; no peer is accepted until then"))
+            }
         }
-        let before = std::mem::replace(&mut known.newest, fresh);
-        known.before = Some((before, Instant::now()));
-        let minutes = ROTATION_GRACE.as_secs() / 60;
-        Ok(Some(format!("the cluster secret has changed; the previous one stays valid for another {minutes} minutes")))
     }
 }
 
-/// Reads the secret from a file, ignoring surrounding whitespace.
-fn read(path: &Path) -> Result<Keys, SecretError> {
+/// Reads the secrets of a file, without surrounding whitespace: its whole content, and each of its lines. The former
+/// serves a secret that is wrapped or binary.
+fn read(path: &Path) -> Result<Vec<Key>, SecretError> {
     let content = fs::read(path).map_err(|source| SecretError::Unreadable { path: path.into(), source })?;
     let plain = text::plain(&content);
-    let secret = plain.trim_ascii();
-    let bytes = secret.len();
-    if !(SECRET_BYTES_MIN..=SECRET_BYTES_MAX).contains(&bytes) {
+    let whole = plain.trim_ascii();
+    let is_predictable = |line: &[u8]| PREDICTABLE.iter().any(|start| line.starts_with(start.as_bytes()));
+    let lines = || whole.split(|byte| matches!(byte, b'\n' | b'\r')).map(<[u8]>::trim_ascii);
+    // A file of several lines must not consist of comments alone.
+    let bytes = match lines().count() {
+        1 => whole.len(),
+        _ => whole.len() - lines().filter(|line| line.starts_with(b"# ")).map(<[u8]>::len).sum::<usize>(),
+    };
+    if bytes < SECRET_BYTES_MIN || whole.len() > SECRET_BYTES_MAX {
         return Err(SecretError::Length { path: path.into(), bytes });
     }
-    Ok(Keys { key: Key::new(secret), key_of_first: Key::new(content.trim_ascii()) })
+    let listed = lines().filter(|line| line.len() >= SECRET_BYTES_MIN && !is_predictable(line) && *line != whole);
+    Ok([whole].into_iter().chain(listed).map(Key::new).collect())
 }
 
-impl PartialEq for Keys {
+impl PartialEq for Key {
     fn eq(&self, other: &Self) -> bool {
         // Compares the MACs of an empty message, because the secrets themselves are not stored.
-        let sum = |key: &Key| key.0.clone().finalize();
-        sum(&self.key) == sum(&other.key) && sum(&self.key_of_first) == sum(&other.key_of_first)
+        self.0.clone().finalize() == other.0.clone().finalize()
     }
 }
 
@@ -191,7 +183,6 @@ impl Key {
 
 #[cfg(test)]
 mod tests {
-    use super::read as read_file;
     use super::*;
 
     #[test]
@@ -203,52 +194,37 @@ mod tests {
         assert!(!key.is_proof(&proof, Side::Accepter, b"hello", b"challenge"));
         assert!(!key.is_proof(&proof, Side::Opener, b"hell", b"ochallenge"));
         assert!(!key.is_proof(&proof, Side::Opener, b"hello", b"challengf"));
-        assert_eq!(format!("{:?}", Secret::new(b"one secret of many")), "Secret");
     }
 
-    #[test]
-    fn a_secret_file_is_trimmed_and_validated() {
-        let directory = tempfile::tempdir().expect("a directory");
-        let path = directory.path().join("secret");
-        let read = |content: &[u8]| {
-            fs::write(&path, content).expect("writes");
-            read_file(&path)
-        };
-        let keys = read(b"  0123456789abcdef\n").expect("good");
-        let same = Key::new(b"0123456789abcdef").proof(Side::Opener, b"h", b"c");
-        assert!(keys.key.is_proof(&same, Side::Opener, b"h", b"c"));
-        for marked in text::tests::marked("0123456789abcdef\r\n") {
-            let keys = read(&marked).expect("good");
-            assert!(keys.key.is_proof(&same, Side::Opener, b"h", b"c"), "{marked:x?}");
-            let of_first = Key::new(marked.trim_ascii()).proof(Side::Opener, b"h", b"c");
-            assert!(keys.key_of_first.is_proof(&of_first, Side::Opener, b"h", b"c"), "{marked:x?}");
+    #[tokio::test]
+    async fn exactly_the_secrets_in_the_file_are_valid() {
+        const OLD: &str = "0123456789abcdef";
+        const NEW: &str = "a phrase of several words";
+        const COMMENT: &str = "# the secrets of the cluster";
+        const FRAME: &str = "-----BEGIN PRIVATE KEY-----";
+        let file = tempfile::NamedTempFile::new().expect("a file");
+        fs::write(&file, OLD).expect("writes");
+        let secret = Secret::watch(file.path().into(), Revocations::default()).expect("good");
+        assert_eq!(format!("{secret:?}"), "Secret");
+        for (content, is_accepted, expected) in [
+            (format!("  {OLD}\n"), true, &[OLD][..]),
+            (format!("{COMMENT}\r\n{NEW}\r\n\r\n{OLD}\r\n"), true, &[OLD, NEW]),
+            (format!("short\n{NEW}"), true, &[NEW]),
+            (format!("{FRAME}\n{OLD}"), true, &[OLD]),
+            (format!("{COMMENT}\n{COMMENT}\nshort"), false, &[]),
+            (OLD.into(), true, &[OLD]),
+            ("short".into(), false, &[]),
+            (String::new(), false, &[]),
+        ] {
+            for bytes in text::tests::marked(&content).into_iter().chain([content.clone().into_bytes()]) {
+                fs::write(&file, bytes).expect("writes");
+                let reloaded = secret.reader().reload();
+                assert_eq!(reloaded.is_ok(), is_accepted, "{content:?}");
+                assert!(reloaded.err().is_none_or(|error| error.contains("urandom") && !error.contains("short")));
+                let is_valid = |one: &&str| secret.keys().contains(&Key::new(one.as_bytes()));
+                let valid: Vec<&str> = [OLD, NEW, COMMENT, FRAME, "short"].into_iter().filter(is_valid).collect();
+                assert_eq!(valid, expected, "{content:?}");
+            }
         }
-        let message = read(b"too short\n").err().expect("refused").to_string();
-        assert!(
-            message.contains("not 9") && message.contains("/dev/urandom") && !message.contains("short"),
-            "{message}"
-        );
-        let missing = read_file(Path::new("/nowhere/secret")).err().expect("refused").to_string();
-        assert!(missing.contains("/nowhere/secret"), "{missing}");
-    }
-
-    #[test]
-    fn the_previous_secret_stays_valid_after_a_rotation() {
-        let directory = tempfile::tempdir().expect("a directory");
-        let path = directory.path().join("secret");
-        fs::write(&path, "0123456789abcdef").expect("writes");
-        let secret = Secret::of(read(&path).expect("good"), path.clone());
-        let good = || -> Vec<Proof> {
-            let keys = secret.known_at(ClusterVersion::NEWEST);
-            keys.iter().map(|key| key.proof(Side::Opener, b"h", b"c")).collect()
-        };
-        let proof = |secret: &[u8]| Key::new(secret).proof(Side::Opener, b"h", b"c");
-        assert_eq!(secret.reader().reload(), Ok(None));
-        fs::write(&path, "fedcba9876543210").expect("writes");
-        assert!(secret.reader().reload().is_ok_and(|change| change.is_some()));
-        assert_eq!(good(), [proof(b"fedcba9876543210"), proof(b"0123456789abcdef")]);
-        fs::write(&path, "").expect("writes");
-        assert!(secret.reader().reload().is_err());
-        assert_eq!(good().len(), 2, "a file that cannot be used changes nothing");
     }
 }

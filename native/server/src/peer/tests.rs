@@ -13,13 +13,15 @@ use tokio::time::timeout;
 
 use super::handshake::{Acking, Hello, Offer};
 use super::*;
+use crate::security::revocations::Revocations;
+use crate::security::tokens::Tokens;
 
 /// A receiver that forwards every message. It treats `bad` as malformed, and blocks the connection on `stuck`.
 struct Collector {
     messages: mpsc::Sender<(NodeId, Bytes)>,
     refusals: mpsc::Sender<String>,
-    /// The address in the last version report of each node.
-    reported: Mutex<HashMap<NodeId, Address>>,
+    /// The node of each version report.
+    reported: Mutex<Vec<NodeId>>,
 }
 
 impl Receive for Collector {
@@ -37,8 +39,8 @@ impl Receive for Collector {
         Ok(())
     }
 
-    async fn speaks(&self, node: &NodeId, address: &Address, _: ClusterVersion) {
-        locked(&self.reported).insert(node.clone(), address.clone());
+    async fn speaks(&self, node: &NodeId, _: ClusterVersion) {
+        locked(&self.reported).push(node.clone());
     }
 
     async fn refused(&self, _: &NodeId, _: &Address, reason: &str) {
@@ -73,7 +75,8 @@ impl TestNode {
     async fn with_tokens(name: &str, lines: &str, needed: ClusterVersion) -> Self {
         let file = tempfile::NamedTempFile::new().expect("a file");
         std::fs::write(&file, lines).expect("writes");
-        let tokens = (!lines.is_empty()).then(|| Tokens::watch(file.path().into(), None).expect("good"));
+        let tokens =
+            (!lines.is_empty()).then(|| Tokens::watch(file.path().into(), None, Revocations::default()).expect("good"));
         let node = Self::with_credentials(name, "c", None, tokens).await;
         node.peers.set_needed(needed);
         node
@@ -97,13 +100,16 @@ impl TestNode {
             cluster: cluster.parse().expect("a good name"),
             address: address.clone(),
             instance: listener.local_addr().expect("bound").port().into(),
-            secret: secret.map(|secret| Secret::new(secret.as_bytes())),
-            tls: None,
         };
+        let secret = secret.map(|secret| {
+            let file = tempfile::NamedTempFile::new().expect("a file");
+            std::fs::write(&file, secret).expect("writes");
+            Secret::watch(file.path().into(), Revocations::default()).expect("good")
+        });
         let (messages_in, messages) = mpsc::channel(1_000);
         let (refusals_in, refusals) = mpsc::channel(1_000);
         let collector = Collector { messages: messages_in, refusals: refusals_in, reported: Mutex::default() };
-        let peers = Peers::new(identity, collector, tokens);
+        let peers = Peers::new(identity, PeerCredentials { secret, tokens, ..PeerCredentials::default() }, collector);
         let acceptor = peers.clone();
         let accept = async move |mut request: Request| {
             upgrade(&acceptor, &mut request, ()).unwrap_or_else(|| StatusCode::UPGRADE_REQUIRED.into_response())
@@ -119,6 +125,7 @@ impl TestNode {
 
     fn knows(&self, other: &Self) {
         self.peers.set_address(other.id.clone(), other.address.clone());
+        self.peers.set_trusted([(other.id.clone(), other.address.clone())].into());
     }
 }
 
@@ -257,12 +264,13 @@ async fn a_node_of_another_cluster_is_received_but_not_taken_for_the_member_of_i
     node.knows(&member);
     for (name, is_member_connected) in [("b", false), ("b", true), ("a", true)] {
         let mut foreign = TestNode::in_cluster(name, 2).await;
+        locked(&node.peers.0.receiver.reported).clear();
         foreign.knows(&node);
         foreign.peers.send(&node.id, Lane::View, vec!["view".into()]);
         foreign.peers.flushed().await;
         assert_eq!((foreign.reaches(&mut node).await, node.reaches(&mut foreign).await), (Ok(()), Ok(())));
         assert_eq!(node.peers.is_connected(&member.id), is_member_connected);
-        assert_ne!(locked(&node.peers.0.receiver.reported).get(&member.id), Some(&foreign.address));
+        assert!(!locked(&node.peers.0.receiver.reported).contains(&member.id));
         assert_eq!(member.reaches(&mut node).await, Ok(()));
         assert!(node.messages.is_empty(), "the live view gets nothing");
     }
@@ -347,6 +355,7 @@ async fn a_node_with_tokens_admits_only_members_and_holders_of_an_admin_token() 
         let mut other = TestNode::with_tokens("b", others, ClusterVersion::FIRST).await;
         guarded.peers.set_member_key([1; 32]);
         guarded.knows(&other);
+        other.knows(&guarded);
         member_key.into_iter().for_each(|byte| other.peers.set_member_key([byte; 32]));
         for outcome in [other.reaches(&mut guarded).await, guarded.reaches(&mut other).await] {
             assert_eq!(outcome.is_ok(), is_admitted, "{others:?}, {member_key:?}: {outcome:?}");
@@ -381,8 +390,8 @@ async fn an_older_release_is_admitted_only_as_a_known_peer_and_until_the_upgrade
         (ClusterVersion::PEER_AUTHENTICATION, "member", "m:1", false),
     ] {
         let node = TestNode::with_tokens("a", ADMIN, needed).await;
-        node.peers.set_address("member".parse().expect("good"), "m:1".parse().expect("good"));
-        node.peers.0.dials_unauthenticated(&"seed".parse().expect("good"), ClusterVersion::STRONG_KEYS);
+        node.peers.set_trusted([("member".parse().expect("good"), "m:1".parse().expect("good"))].into());
+        node.peers.0.dials_without_token(&"seed".parse().expect("good"), ClusterVersion::STRONG_KEYS);
         assert_eq!(admits_older_release(&node, name, address).await, is_admitted, "{name} at {address}, {needed}");
     }
 }

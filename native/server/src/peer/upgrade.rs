@@ -19,7 +19,7 @@ pub(crate) fn upgrade<R: Receive>(
     if !requested.is_some_and(|requested| requested.eq_ignore_ascii_case(handshake::UPGRADE)) {
         return None;
     }
-    let demands = peers.0.credentials.are_required();
+    let demands = peers.0.requires_tokens();
     let offer = handshake::Offer::of(request.headers(), demands);
     let headers = peers.0.offer(*peers.0.cluster.borrow());
     let (peers, upgraded) = (peers.clone(), hyper::upgrade::on(request));

@@ -1,9 +1,12 @@
 //! Reloading files while the node runs: when they change, and on request.
 
+use std::fmt::Display;
 use std::sync::{Arc, Mutex, PoisonError, Weak};
 use std::time::Duration;
 
 use tokio::time::interval;
+
+use crate::text;
 
 /// The interval between checks of the files.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
@@ -13,7 +16,7 @@ pub trait Reload: Send + Sync + 'static {
     /// Applies the current content of the files, and returns a description of any change.
     ///
     /// # Errors
-    /// A message that describes the problem with the files. The previous state stays in effect.
+    /// A message that describes the problem with the files, and what is in effect because of it.
     fn reload(&self) -> Result<Option<String>, String>;
 }
 
@@ -38,7 +41,7 @@ impl Reloads {
         for result in results {
             match result {
                 Ok(change) => change.iter().for_each(|change| tracing::info!("{change}")),
-                Err(error) => report_error(&error),
+                Err(error) => tracing::error!("{error}"),
             }
         }
     }
@@ -61,7 +64,7 @@ pub(crate) async fn follow(read: Weak<impl Reload>) {
                 }
             }
             Err(error) if last_error != error => {
-                report_error(&error);
+                tracing::error!("{error}");
                 last_error = error;
             }
             Err(_) => {}
@@ -69,6 +72,7 @@ pub(crate) async fn follow(read: Weak<impl Reload>) {
     }
 }
 
-fn report_error(error: &str) {
-    tracing::error!("{error}; keeping the previous configuration");
+/// Describes a problem that has left the previous state in effect.
+pub(crate) fn unchanged(problem: impl Display) -> String {
+    text::without_credentials(&format!("{problem}; keeping the previous configuration"))
 }

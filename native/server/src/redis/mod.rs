@@ -28,7 +28,7 @@ use std::sync::Arc;
 use tokio::sync::watch;
 
 pub(crate) use self::port::Port;
-pub(crate) use self::standby::bind_standby;
+pub(crate) use self::standby::publish_standby;
 pub(crate) use self::state::service::Service;
 #[cfg(any(test, fuzzing))]
 pub(crate) use self::untrusted::read_requests;

@@ -1,18 +1,19 @@
 //! Drives the control plane on its own thread. It never blocks on another state machine.
 
 use std::collections::HashMap;
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
 use quorate_core::broadcast::{EventTimestamp, Notification, QueryId, QueryResult};
 use quorate_core::effects::Outputs;
-use quorate_core::id::{ClusterId, NodeId, Token};
+use quorate_core::id::{ClusterId, Token};
 use quorate_core::layout::{ChangeError, LayoutId, PlanError};
 use quorate_core::node::{BroadcastSendError, Input, JoinError, Node, Output};
 use quorate_core::storage::Seq;
 use quorate_core::time::Time;
 use quorate_storage::Store;
-use tokio::sync::{oneshot, watch};
+use tokio::sync::{Notify, oneshot, watch};
 
 use super::announcements::Announcements;
 use super::applications::{Applications, IncomingQuery};
@@ -20,12 +21,12 @@ use super::callers::respond;
 use super::cluster_ids::ClusterIds;
 use super::event_sink::EventSink;
 use super::fatal::die;
+use super::first_start::FirstStart;
 use super::inbox::Inbox;
 use super::input::ControlInput;
 use super::machine::{Due, Machine};
 use super::outbox::Outbox;
 use super::replication::SharedReplication;
-use crate::discovery::Discovery;
 use crate::observability::trace;
 use crate::peer::Peers;
 
@@ -37,9 +38,11 @@ pub(super) struct ControlMachine {
     store: Store,
     peers: Peers<Inbox>,
     outbox: Outbox,
-    discovery: Discovery,
+    /// Notified for each lookup in the discovery service.
+    pub(super) lookups: Arc<Notify>,
+    first_start: Arc<FirstStart>,
     announcements: Announcements,
-    introductions: HashMap<Token, oneshot::Sender<Result<NodeId, JoinError>>>,
+    introductions: HashMap<Token, oneshot::Sender<Result<(), JoinError>>>,
     layout_requests: HashMap<Token, oneshot::Sender<Result<LayoutId, ChangeError>>>,
     layout_changes: HashMap<Token, oneshot::Sender<Result<LayoutId, PlanError>>>,
     fired: HashMap<Token, oneshot::Sender<Result<EventTimestamp, BroadcastSendError>>>,
@@ -52,6 +55,8 @@ pub(super) struct ControlMachine {
     cluster: Option<ClusterId>,
     /// The layout whose regions have been passed to the transport.
     layout: LayoutId,
+    /// The revision of the member list and the hash of the rings when the transport last got the trusted members.
+    trusted_at: Option<(u64, u64)>,
     pub(super) cluster_ids: ClusterIds,
     pub(super) replication: SharedReplication,
     trace: trace::Membership,
@@ -66,7 +71,7 @@ impl ControlMachine {
     pub(super) fn new(
         node: Node<Store>,
         peers: Peers<Inbox>,
-        discovery: Discovery,
+        first_start: Arc<FirstStart>,
         announcements: Announcements,
         applications: Applications,
         witness: EventSink,
@@ -80,7 +85,8 @@ impl ControlMachine {
             node,
             outbox: Outbox::new(peers.clone()),
             peers,
-            discovery,
+            lookups: Arc::default(),
+            first_start,
             announcements,
             introductions,
             layout_requests,
@@ -92,6 +98,7 @@ impl ControlMachine {
             next_token,
             cluster: None,
             layout: LayoutId::default(),
+            trusted_at: None,
             cluster_ids: ClusterIds::default(),
             replication: SharedReplication::default(),
             trace,
@@ -129,10 +136,8 @@ impl ControlMachine {
         for output in step(&mut self.node) {
             match output {
                 Output::Send { to, envelope } => self.outbox.add(to, &envelope),
-                Output::Contact { address, envelope } => {
-                    let (peers, frame) = (self.peers.clone(), Bytes::from(envelope.encode()));
-                    self.discovery.resolve(address, &envelope, move |found| peers.contact(found, frame.clone()));
-                }
+                Output::Contact { address, envelope } => self.peers.contact(address, Bytes::from(envelope.encode())),
+                Output::LookUp => self.lookups.notify_one(),
                 Output::Sync { upto } => due.sync = Some(upto),
                 Output::Wake { at } => due.wake = Some(at),
                 Output::Address(entry) => self.peers.set_address(entry.node, entry.address),
@@ -171,12 +176,12 @@ impl ControlMachine {
         for (token, result) in layout_results {
             self.respond_to_layout_request(token, result);
         }
-        self.discovery.look_up(self.node.membership());
         self.share_cluster();
-        if !self.announcements.deliver() {
-            let soon = now + RETRY_INTERVAL;
-            due.wake = Some(due.wake.map_or(soon, |at| at.min(soon)));
-        }
+        let sooner = match self.announcements.deliver() {
+            true => self.first_start.update(now, &self.node),
+            false => Some(now + RETRY_INTERVAL),
+        };
+        due.wake = due.wake.into_iter().chain(sooner).min();
         due
     }
 
@@ -185,6 +190,11 @@ impl ControlMachine {
         if self.layout != self.node.rings().id {
             self.layout = self.node.rings().id;
             self.peers.set_remote(self.node.remote_members().into_iter().collect());
+        }
+        let revisions = (self.node.membership().revision(), self.node.rings().hash());
+        if self.trusted_at.replace(revisions) != Some(revisions) {
+            let trusted = self.node.trusted_members().map(|member| (member.node.clone(), member.address.clone()));
+            self.peers.set_trusted(trusted.collect());
         }
         if self.cluster != self.node.cluster()
             && let Some(key) = self.node.member_key()
@@ -207,15 +217,11 @@ impl Machine for ControlMachine {
 
     fn on_input(&mut self, now: Time, input: ControlInput) -> Due {
         match input {
-            ControlInput::Message { from, envelope } => {
-                if !self.discovery.admit(&from, &envelope) {
-                    return Due::default();
-                }
-                self.step(now, Input::Message { from, envelope: *envelope })
+            ControlInput::Message { from, envelope } => self.step(now, Input::Message { from, envelope: *envelope }),
+            ControlInput::PeerVersion { node, cluster_version } => {
+                self.step(now, Input::Speaks { node, level: cluster_version })
             }
-            ControlInput::PeerVersion { node, address, cluster_version } => {
-                self.step(now, Input::Speaks { node, address, level: cluster_version })
-            }
+            ControlInput::Listed(listing) => self.step(now, Input::Listed(listing)),
             ControlInput::Refused { node, address, reason } => {
                 let due = self.step(now, Input::Refused { node, address, reason });
                 if let Some(ClusterId(id)) = self.cluster.filter(|_| self.node.duplicate_warning().is_some()) {
@@ -225,10 +231,10 @@ impl Machine for ControlMachine {
                 due
             }
             ControlInput::Shard(event) => self.step(now, Input::Shard(event)),
-            ControlInput::Introduce { address, outcome } => {
+            ControlInput::Introduce { invitee, outcome } => {
                 let token = self.new_token();
                 self.introductions.insert(token, outcome);
-                self.step(now, Input::Introduce { token, address })
+                self.step(now, Input::Introduce { token, invitee })
             }
             ControlInput::LayoutRequest { request, outcome } => {
                 let token = self.new_token();

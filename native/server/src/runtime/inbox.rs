@@ -115,8 +115,8 @@ impl Receive for Inbox {
         Ok(())
     }
 
-    async fn speaks(&self, node: &NodeId, address: &Address, cluster_version: ClusterVersion) {
-        let input = ControlInput::PeerVersion { node: node.clone(), address: address.clone(), cluster_version };
+    async fn speaks(&self, node: &NodeId, cluster_version: ClusterVersion) {
+        let input = ControlInput::PeerVersion { node: node.clone(), cluster_version };
         // Fails only during shutdown.
         let _ = self.control.send(input).await;
     }

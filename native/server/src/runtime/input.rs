@@ -9,7 +9,8 @@ use quorate_core::id::{Address, EventName, NodeId};
 use quorate_core::layout::{ChangeError, ChangeSet, LayoutId, PlanError};
 use quorate_core::listing::{ListError, ListPage, ListRequest, SortedRequest};
 use quorate_core::message::Envelope;
-use quorate_core::node::{BroadcastSendError, JoinError, LayoutRequest, Node, NodeEvent, ShardEvent};
+use quorate_core::node::discovery::Listing;
+use quorate_core::node::{BroadcastSendError, Invitee, JoinError, LayoutRequest, Node, NodeEvent, ShardEvent};
 use quorate_core::shard::{Request, Shard};
 use quorate_core::strong::Strong;
 use quorate_core::transaction::{Evaluated, StrongReply, StrongRequest};
@@ -35,14 +36,16 @@ pub(crate) enum Regions {
 pub(super) enum ControlInput {
     /// A message from a peer.
     Message { from: NodeId, envelope: Box<Envelope> },
-    /// A peer's address, and the highest cluster version that it supports.
-    PeerVersion { node: NodeId, address: Address, cluster_version: ClusterVersion },
+    /// The highest cluster version that a peer supports.
+    PeerVersion { node: NodeId, cluster_version: ClusterVersion },
+    /// The result of a lookup in the discovery service.
+    Listed(Listing),
     /// The peer at `address` has rejected this node's connections.
     Refused { node: NodeId, address: Address, reason: String },
     /// An event from a shard.
     Shard(NodeEvent),
-    /// An operator's request to add the node at `address`.
-    Introduce { address: Address, outcome: oneshot::Sender<Result<NodeId, JoinError>> },
+    /// An operator's request to add a node.
+    Introduce { invitee: Invitee, outcome: oneshot::Sender<Result<(), JoinError>> },
     /// An operator's request for a layout change.
     LayoutRequest { request: LayoutRequest, outcome: oneshot::Sender<Result<LayoutId, ChangeError>> },
     /// Like [`Self::LayoutRequest`], for changes that were planned for version `base`.

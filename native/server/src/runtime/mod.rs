@@ -14,6 +14,7 @@ mod early;
 mod evaluators;
 mod event_sink;
 mod fatal;
+mod first_start;
 mod inbox;
 mod inline;
 mod input;
@@ -51,7 +52,7 @@ use quorate_core::id::{Address, EventName, NodeId};
 use quorate_core::layout::{ChangeError, ChangeSet, LayoutId, PlanError};
 use quorate_core::limits;
 use quorate_core::listing::{ListError, ListPage, ListRequest, SortedRequest};
-use quorate_core::node::{BroadcastSendError, JoinError, LayoutRequest, Node, StartError};
+use quorate_core::node::{BroadcastSendError, Invitee, JoinError, LayoutRequest, Node, StartError};
 use quorate_core::prefetch::{POLL_INTERVAL, Prefetch};
 use quorate_core::raft::Index;
 use quorate_core::rng::Rng;
@@ -64,7 +65,7 @@ use quorate_core::view::RaftMemberView;
 use quorate_redis::Task;
 use quorate_storage::Store;
 use quorate_storage::blocking;
-use tokio::sync::{broadcast, mpsc, oneshot, watch as shared};
+use tokio::sync::{Notify, broadcast, mpsc, oneshot, watch as shared};
 use tokio::time::{sleep, timeout};
 
 use self::announcements::Announcements;
@@ -76,6 +77,7 @@ use self::control::ControlMachine;
 use self::driver::Driver;
 use self::evaluators::Evaluators;
 use self::event_sink::EventSink;
+use self::first_start::FirstStart;
 use self::inbox::Inbox;
 pub(crate) use self::input::Regions;
 use self::input::{ControlInput, PageSender, ShardInput, StrongInput};
@@ -90,14 +92,12 @@ use self::strong::StrongMachine;
 pub(crate) use self::waiters::Waiter;
 use self::waiters::Waiters;
 use crate::config::Settings;
-use crate::discovery::Discovery;
+use crate::discovery::{self, Registry};
 use crate::memory::Account;
 use crate::observability::metrics::Metrics;
 use crate::observability::spans::{self, Tracer};
 use crate::observability::watch::{Place, Viewer, Watch};
-use crate::peer::{self, Lane, PeerIdentity, Peers, Secret};
-use crate::security::tls::TlsClient;
-use crate::security::tokens::Tokens;
+use crate::peer::{self, Lane, PeerCredentials, PeerIdentity, Peers};
 
 /// The capacity of a state machine's input queue. When it is full, peers wait and clients are rejected.
 const QUEUE_MAX: usize = 4_096;
@@ -158,6 +158,7 @@ pub(crate) struct Runtime {
     watch: Watch,
     instance: u64,
     node_id: NodeId,
+    pub(crate) first_start: Arc<FirstStart>,
     /// The background fsync thread.
     _interval: Option<Interval>,
 }
@@ -166,16 +167,15 @@ impl Runtime {
     /// Starts a node's state machines. Must be called inside a tokio runtime.
     pub(crate) fn start(
         settings: &Settings,
-        secret: Option<Secret>,
-        tls: Option<TlsClient>,
-        tokens: Option<Arc<Tokens>>,
+        credentials: PeerCredentials,
+        registry: Option<Arc<Registry>>,
         store: Store,
         metrics: &Arc<Metrics>,
         watch: Watch,
     ) -> Result<Arc<Self>, RuntimeError> {
         let clock = Clock::start();
         let mut rng = seeded_rng()?;
-        let identity = peer_identity(settings, rng.u64(), secret, tls);
+        let identity = peer_identity(settings, rng.u64());
         let loaded = StateMachines::load(settings, &store, clock, rng)?;
         let (control, control_inputs) = mpsc::channel(QUEUE_MAX);
         let (shards, shard_inputs): (Vec<_>, Vec<_>) = (0..settings.shards).map(|_| mpsc::channel(QUEUE_MAX)).unzip();
@@ -183,7 +183,7 @@ impl Runtime {
         let instance = identity.instance;
         let event_sink = EventSink { metrics: metrics.clone(), watch: watch.clone() };
         let inbox = Inbox::new(control.clone(), shards.clone(), strong.clone(), watch.clone(), clock);
-        let peers = Peers::new(identity, inbox, tokens);
+        let peers = Peers::new(identity, credentials, inbox);
         peers.set_compression(settings.peer_compression);
         let mut pulses = Vec::new();
         let pauses = Pauses::start(clock)?;
@@ -205,23 +205,25 @@ impl Runtime {
         pulses.extend(spawn("strong".into(), clock, store.clone(), machine, strong_inputs)?);
         let (left_sender, left) = shared::channel(false);
         let (events, _) = broadcast::channel(EVENTS_WAITING_MAX);
-        let discovery = Discovery::new(settings);
+        let first_start = Arc::new(FirstStart::new(settings, &loaded.node, clock.now()));
         let applications = Applications::new(settings, events.clone(), control.downgrade());
         let announcements = Announcements::new(shards.clone(), strong.clone());
         let machine = ControlMachine::new(
             loaded.node,
             peers.clone(),
-            discovery,
+            first_start.clone(),
             announcements,
             applications,
             event_sink,
             left_sender,
         );
+        serve_lookups(settings, registry, machine.lookups.clone(), control.downgrade());
         let (cluster_ids, replication) = (machine.cluster_ids.clone(), machine.replication.clone());
         pulses.extend(spawn("control".into(), clock, store.clone(), machine, control_inputs)?);
         let interval = Interval::start(store.clone())?;
         Ok(Arc::new(Self {
             cluster_ids,
+            first_start,
             replication,
             tracer: Tracer::start(settings, metrics),
             clock,
@@ -370,9 +372,14 @@ impl Runtime {
         let _ = timeout(LEADERSHIP_TRANSFER_TIMEOUT, call(&self.strong, |notify| StrongInput::Stop { notify })).await;
     }
 
-    /// Adds the node at `address` to the cluster, and returns its name once it is a member.
-    pub(crate) async fn introduce(&self, address: Address) -> Result<NodeId, JoinError> {
-        let decided = call(&self.control, |outcome| ControlInput::Introduce { address, outcome }).await;
+    /// Asks the node at an address for its name, which changes nothing.
+    pub(crate) async fn identify(&self, address: Address) -> Result<Invitee, JoinError> {
+        self.peers.identify(address).await
+    }
+
+    /// Adds a node to the cluster, and returns once it is a member.
+    pub(crate) async fn introduce(&self, invitee: Invitee) -> Result<(), JoinError> {
+        let decided = call(&self.control, |outcome| ControlInput::Introduce { invitee, outcome }).await;
         decided.unwrap_or(Err(JoinError::NotNow("this node is stopping")))
     }
 
@@ -583,14 +590,31 @@ fn seeded_rng() -> io::Result<Rng> {
     Ok(Rng::from_seed(seed))
 }
 
-fn peer_identity(settings: &Settings, instance: u64, secret: Option<Secret>, tls: Option<TlsClient>) -> PeerIdentity {
+/// Runs the lookups that the control plane requests, if the node has a discovery service.
+fn serve_lookups(
+    settings: &Settings,
+    registry: Option<Arc<Registry>>,
+    wanted: Arc<Notify>,
+    control: mpsc::WeakSender<ControlInput>,
+) {
+    let Some(service) = discovery::Service::of(settings, registry) else { return };
+    tokio::spawn(async move {
+        loop {
+            wanted.notified().await;
+            let listing = service.list().await;
+            let Some(control) = control.upgrade() else { return };
+            // Fails only during shutdown.
+            let _ = control.send(ControlInput::Listed(listing)).await;
+        }
+    });
+}
+
+fn peer_identity(settings: &Settings, instance: u64) -> PeerIdentity {
     PeerIdentity {
         node: settings.node_id.clone(),
         cluster: settings.core.cluster.name.clone(),
         address: settings.advertise.clone(),
         instance,
-        secret,
-        tls,
     }
 }
 

@@ -1,6 +1,7 @@
 //! Loads a node's state machines from its store, before any of their threads runs.
 
 use quorate_core::hash::Slice;
+use quorate_core::node::discovery::{Discovery, Service};
 use quorate_core::node::{self, Node, StartError};
 use quorate_core::rng::Rng;
 use quorate_core::shard::{self, Shard};
@@ -9,7 +10,7 @@ use quorate_storage::Store;
 
 use super::clock::Clock;
 use super::shard_of;
-use crate::config::Settings;
+use crate::config::{DiscoveryService, Settings};
 
 /// State machines that have not taken a step yet.
 pub(super) struct StateMachines {
@@ -25,12 +26,10 @@ impl StateMachines {
             address: settings.advertise.clone(),
             config: settings.core.clone(),
             seeds: settings.seeds.clone(),
+            discovery: discovery(settings),
             wall: clock.wall(),
         };
         let mut node = Node::start(clock.now(), start, store.clone(), rng.fork())?;
-        if settings.discovery.is_some() || !settings.initial_nodes.is_empty() {
-            node.leave_bootstrap_to_runtime();
-        }
         let shard = |index| Shard::start(clock.now(), shard_start(settings, &node, index), store.keys_only());
         let shards = (0..u32::from(settings.shards)).map(shard).collect::<Result<Vec<_>, _>>()?;
         // The control plane waits for the report of the strong keys, but not for those of the shards.
@@ -40,6 +39,11 @@ impl StateMachines {
         let strong = Strong::start_with(clock.now(), strong_start(settings, &node), settings.raft, store.clone(), rng)?;
         Ok(Self { node, shards, strong })
     }
+}
+
+fn discovery(settings: &Settings) -> Discovery {
+    let kind = |service: &DiscoveryService| if service.registry.is_some() { Service::Registry } else { Service::Dns };
+    Discovery { service: settings.discovery.as_ref().map(kind), initial_nodes: settings.initial_nodes.clone() }
 }
 
 fn shard_start(settings: &Settings, node: &Node<Store>, index: u32) -> shard::Start {

@@ -23,6 +23,7 @@ use tokio::time::timeout;
 use tokio_rustls::{TlsAcceptor, TlsConnector};
 
 use super::certificate::{Candidate, Check, Faults};
+use super::revocations::Revocations;
 use crate::config::{Origin, TlsFiles};
 use crate::process::reload::{self, Reload};
 
@@ -31,6 +32,12 @@ const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);
 /// The first byte of a TLS connection: a handshake record.
 const HANDSHAKE_RECORD: u8 = 22;
 
+/// A node's certificate with its chain, and its private key.
+struct Identity {
+    chain: Vec<CertificateDer<'static>>,
+    key: PrivateKeyDer<'static>,
+}
+
 impl TlsFiles {
     /// Reads the files. An unreadable one counts as empty.
     fn contents(&self) -> Contents {
@@ -38,14 +45,26 @@ impl TlsFiles {
         paths.into_iter().flatten().map(|path| fs::read(path).unwrap_or_default()).collect()
     }
 
-    /// Builds the acceptor and, if a CA is configured, the connector for peers. Also verifies the certificate.
-    fn load(&self, advertised: Option<&str>) -> Result<(TlsAcceptor, Option<TlsConnector>, Faults), TlsError> {
-        let provider = Arc::new(ring::default_provider());
+    fn identity(&self) -> Result<Identity, TlsError> {
         let key = private_key(&self.key)?;
-        let chain = self.chain(&key, &provider)?;
+        Ok(Identity { chain: self.chain(&key, &ring::default_provider())?, key })
+    }
+
+    fn authorities(&self) -> Result<Option<Vec<CertificateDer<'static>>>, TlsError> {
+        self.authority.as_deref().map(|path| certificates(path, "a CA (--tls-ca)")).transpose()
+    }
+
+    /// Verifies a certificate as a peer would.
+    fn faults(&self, identity: &Identity, advertised: Option<&str>) -> Result<Faults, TlsError> {
+        let discovery = self.service.as_deref();
+        Ok(Candidate { chain: &identity.chain, authorities: self.authorities()?, advertised, discovery }.faults())
+    }
+
+    /// Builds the acceptor and, if a CA is configured, the connector for peers.
+    fn load(&self, identity: &Identity) -> Result<(TlsAcceptor, Option<TlsConnector>), TlsError> {
+        let provider = Arc::new(ring::default_provider());
+        let Identity { chain, key } = identity;
         let roots = self.authority.as_deref().map(authority).transpose()?;
-        let authorities = self.authority.as_deref().map(|path| certificates(path, "a CA (--tls-ca)")).transpose()?;
-        let faults = Candidate { chain: &chain, authorities, advertised, discovery: self.service.as_deref() }.faults();
         let builder = ServerConfig::builder_with_provider(provider.clone()).with_safe_default_protocol_versions();
         let builder = builder.map_err(unfit)?;
         let builder = match &roots {
@@ -66,11 +85,11 @@ impl TlsFiles {
                 let service = self.service.clone().map(ServerName::try_from).transpose().map_err(unfit)?;
                 let verifier = Arc::new(NodeVerifier { verifier: verifier.map_err(unfit)?, service });
                 let config = client_builder(provider)?.dangerous().with_custom_certificate_verifier(verifier);
-                Some(connector(config.with_client_auth_cert(chain, key).map_err(unfit)?))
+                Some(connector(config.with_client_auth_cert(chain.clone(), key.clone_key()).map_err(unfit)?))
             }
             None => None,
         };
-        Ok((TlsAcceptor::from(Arc::new(server)), client, faults))
+        Ok((TlsAcceptor::from(Arc::new(server)), client))
     }
 
     /// Returns the certificate chain with the key's certificate first. Users' files often have it last.
@@ -162,26 +181,60 @@ impl ServerCertVerifier for NodeVerifier {
     }
 }
 
-impl Reload for Current {
-    fn reload(&self) -> Result<Option<String>, String> {
-        let mut known = self.loaded.lock().unwrap_or_else(PoisonError::into_inner);
-        let contents = self.files.contents();
-        if known.contents == contents {
-            return Ok(None);
-        }
-        let (acceptor, connector, faults) =
-            self.files.load(self.advertised.as_deref()).map_err(|error| error.to_string())?;
+impl Current {
+    /// Returns the identity in the files and its faults, unless peers would reject it.
+    fn renewed_identity(&self, known: &Loaded) -> Result<(Identity, Faults), TlsError> {
+        let identity = self.files.identity()?;
+        let faults = self.files.faults(&identity, self.advertised.as_deref())?;
         // A single node may run with a certificate that only its clients accept, and must be able to renew it.
         let is_tolerated = |check: &Check| *check != Check::Validity && known.faults.contains_key(check);
-        if let Some((_, reason)) = faults.iter().find(|(check, _)| !is_tolerated(check)) {
-            return Err(unusable(&self.files.certificate, CERTIFICATE, reason).to_string());
+        match faults.iter().find(|(check, _)| !is_tolerated(check)) {
+            Some((_, reason)) => Err(unusable(&self.files.certificate, CERTIFICATE, reason)),
+            None => Ok((identity, faults)),
         }
+    }
+
+    /// Uses an identity and the authorities in the file for new connections. Ends the open ones if one was removed.
+    fn install(&self, identity: &Identity, trusted: &mut Vec<CertificateDer<'static>>) -> Result<(), TlsError> {
+        let authorities = self.files.authorities()?.unwrap_or_default();
+        let (acceptor, connector) = self.files.load(identity)?;
         *self.acceptor.write().unwrap_or_else(PoisonError::into_inner) = acceptor;
         if let (Some(client), Some(connector)) = (&self.client, connector) {
             client.replace(connector);
         }
-        *known = Loaded { contents, faults };
-        Ok(Some("reloaded the TLS files; new connections use them".into()))
+        if trusted.iter().any(|authority| !authorities.contains(authority)) {
+            self.revocations.announce_authority();
+        }
+        *trusted = authorities;
+        Ok(())
+    }
+}
+
+impl Reload for Current {
+    fn reload(&self) -> Result<Option<String>, String> {
+        let known = &mut *self.loaded.lock().unwrap_or_else(PoisonError::into_inner);
+        let contents = self.files.contents();
+        if known.contents == contents {
+            return Ok(None);
+        }
+        match self.renewed_identity(known) {
+            Ok((identity, faults)) => {
+                self.install(&identity, &mut known.authorities).map_err(reload::unchanged)?;
+                known.contents = contents;
+                known.identity = identity;
+                known.faults = faults;
+                Ok(Some("reloaded the TLS files; new connections use them".into()))
+            }
+            // A fault of this node's certificate must not keep a removed authority trusted.
+            Err(error)
+                if self.files.authorities().is_ok_and(|listed| listed.unwrap_or_default() != known.authorities) =>
+            {
+                self.install(&known.identity, &mut known.authorities).map_err(reload::unchanged)?;
+                known.contents.clear();
+                Err(reload::unchanged(error))
+            }
+            Err(error) => Err(reload::unchanged(error)),
+        }
     }
 }
 
@@ -203,12 +256,15 @@ struct Current {
     loaded: Mutex<Loaded>,
     acceptor: RwLock<TlsAcceptor>,
     client: Option<TlsClient>,
+    revocations: Revocations,
 }
 
 /// The files at the last successful load.
 struct Loaded {
     contents: Contents,
+    identity: Identity,
     faults: Faults,
+    authorities: Vec<CertificateDer<'static>>,
 }
 
 /// The bytes of each file.
@@ -222,19 +278,26 @@ pub(crate) struct Accepted {
 }
 
 impl Tls {
-    /// Loads the files, and reloads them on change until the result is dropped. An invalid change is logged, and the
-    /// previous configuration stays in effect. Must be called inside a tokio runtime. Certificates must cover the
+    /// Loads the files, and reloads them on change until the result is dropped. An invalid certificate is logged, and the
+    /// previous one stays in effect. Must be called inside a tokio runtime. Certificates must cover the
     /// advertised address.
-    pub(crate) fn watch(files: TlsFiles, advertise: Option<&Address>) -> Result<Self, TlsError> {
+    pub(crate) fn watch(
+        files: TlsFiles,
+        advertise: Option<&Address>,
+        revocations: Revocations,
+    ) -> Result<Self, TlsError> {
         let advertised = advertise.and_then(|address| Origin::of(true, address)).map(|origin| origin.host);
         let contents = files.contents();
-        let (acceptor, connector, faults) = files.load(advertised.as_deref())?;
+        let identity = files.identity()?;
+        let (acceptor, connector) = files.load(&identity)?;
+        let faults = files.faults(&identity, advertised.as_deref())?;
         if let Some(reason) = faults.values().next() {
             tracing::warn!("peers and clients may reject the certificate {}: {reason}", files.certificate.display());
         }
-        let loaded = Mutex::new(Loaded { contents, faults });
+        let loaded =
+            Mutex::new(Loaded { contents, identity, faults, authorities: files.authorities()?.unwrap_or_default() });
         let client = connector.map(TlsClient::new);
-        let current = Current { files, advertised, loaded, acceptor: RwLock::new(acceptor), client };
+        let current = Current { files, advertised, loaded, acceptor: RwLock::new(acceptor), client, revocations };
         let current = Arc::new(current);
         tokio::spawn(reload::follow(Arc::downgrade(&current)));
         Ok(Self(current))

@@ -27,12 +27,13 @@ use crate::observability::metrics::Metrics;
 use crate::observability::watch::Watch;
 use crate::operations::OperationLog;
 use crate::page::Page;
-use crate::peer::{Secret, SecretError};
+use crate::peer::{PeerCredentials, Secret, SecretError};
 use crate::process::reload::Reloads;
 use crate::process::{descriptors, memory};
 use crate::redis::{self, Port, Service};
 use crate::runtime::restart;
 use crate::runtime::{Runtime, RuntimeError};
+use crate::security::revocations::Revocations;
 use crate::security::tls::{Tls, TlsError};
 use crate::security::tokens::jwt::Jwt;
 use crate::security::tokens::{Tokens, TokensError};
@@ -100,25 +101,27 @@ fn bind_redis(settings: &mut Settings, server: &Server) -> Result<Vec<(Port, Soc
         // `PortInUse` would advise another --port.
         Err(source) => Err(ServeError::Listen { address, source }),
     };
-    let open = Port::ALL.into_iter().filter_map(|port| Some((port, port.address(settings)?)));
-    let mut listeners = open.map(bind).collect::<Result<Vec<_>, _>>()?;
-    for port in Port::ALL {
-        let standby = redis::bind_standby(settings, port, server.listener());
-        listeners.extend(standby.map(|(address, listener)| (port, address, listener)));
-    }
-    Ok(listeners)
+    let mut open: Vec<_> = Port::ALL.into_iter().filter_map(|port| Some((port, port.address(settings)?))).collect();
+    open.extend(Port::ALL.into_iter().filter_map(|port| Some((port, redis::publish_standby(settings, port)?))));
+    open.into_iter().map(bind).collect()
 }
 
 /// Starts to serve the Redis ports. Awaiting the result closes them, and waits for the commands in flight.
 fn serve_redis(
     service: &Arc<Service>,
+    runtime: &Arc<Runtime>,
     listeners: Vec<(Port, SocketAddr, Listener)>,
 ) -> impl Future<Output = ()> + use<> {
     let (stop, stopped) = watch::channel(false);
     let spawn = |(port, address, listener): (Port, _, _)| {
         let kind = if service.is_standby(port, address) { ", a standby port for phpredis" } else { "" };
         tracing::info!("serving the Redis protocol for {} keys on {address}{kind}", port.name());
-        tokio::spawn(redis::serve(service.clone(), port, listener, stopped.clone()))
+        let first_start = runtime.first_start.clone();
+        let serving = redis::serve(service.clone(), port, listener, stopped.clone());
+        tokio::spawn(async move {
+            first_start.until_over().await;
+            serving.await;
+        })
     };
     let serving = join_all(listeners.into_iter().map(spawn));
     async move {
@@ -143,13 +146,29 @@ async fn open_store(settings: &Settings) -> Result<Store, ServeError> {
     Ok(store)
 }
 
-fn watch_tokens(settings: &Settings, reloads: &Reloads) -> Result<Option<Arc<Tokens>>, ServeError> {
+fn watch_tokens(
+    settings: &Settings,
+    reloads: &Reloads,
+    revocations: &Revocations,
+) -> Result<Option<Arc<Tokens>>, ServeError> {
     let Some(path) = settings.tokens_file.clone() else { return Ok(None) };
     let jwt = settings.integrations.jwt.clone().map(Jwt::watch).transpose().map_err(ServeError::Integration)?;
     jwt.iter().for_each(|jwt| reloads.add(jwt.clone()));
-    let tokens = Tokens::watch(path, jwt)?;
+    let tokens = Tokens::watch(path, jwt, revocations.clone())?;
     reloads.add(tokens.clone());
     Ok(Some(tokens))
+}
+
+/// Loads the credentials, and adds their files to `reloads`.
+fn watch_credentials(settings: &Settings, reloads: &Reloads) -> Result<(PeerCredentials, Option<Tls>), ServeError> {
+    let revocations = Revocations::default();
+    let tokens = watch_tokens(settings, reloads, &revocations)?;
+    let secret = settings.peer_secret_file.clone().map(|path| Secret::watch(path, revocations.clone())).transpose()?;
+    let watch_tls = |files| Tls::watch(files, Some(&settings.advertise), revocations.clone());
+    let tls = settings.tls.clone().map(watch_tls).transpose()?;
+    secret.iter().for_each(|secret| reloads.add(secret.reader()));
+    tls.iter().for_each(|tls| reloads.add(tls.reader()));
+    Ok((PeerCredentials { tls: tls.as_ref().and_then(Tls::client), secret, tokens, revocations }, tls))
 }
 
 fn open_audit_log(settings: &Settings, reloads: &Reloads) -> Result<Option<AuditLog>, ServeError> {
@@ -160,8 +179,8 @@ fn open_audit_log(settings: &Settings, reloads: &Reloads) -> Result<Option<Audit
 
 /// Keeps the node in its registry until it has left its cluster. Awaiting the result waits for its deregistration, if it
 /// has left.
-fn register(settings: &Settings, runtime: Arc<Runtime>) -> impl Future<Output = ()> + use<> {
-    let registration = Registry::of(settings).map(|registry| {
+fn register(registry: Option<Arc<Registry>>, runtime: Arc<Runtime>) -> impl Future<Output = ()> + use<> {
+    let registration = registry.map(|registry| {
         let runtime = runtime.clone();
         tokio::spawn(async move {
             tokio::select! {
@@ -198,13 +217,10 @@ pub async fn serve(
     // Catch the signals first: a stop request may arrive right after the process starts.
     let (mut interrupt, mut terminate) = (signal(SignalKind::interrupt())?, signal(SignalKind::terminate())?);
     let supervisor = Arc::new(Supervisor::of_environment());
-    let tokens = watch_tokens(&settings, reloads)?;
-    let secret = settings.peer_secret_file.clone().map(Secret::watch).transpose()?;
-    let tls = settings.tls.clone().map(|files| Tls::watch(files, Some(&settings.advertise))).transpose()?;
-    secret.iter().for_each(|secret| reloads.add(secret.reader()));
-    tls.iter().for_each(|tls| reloads.add(tls.reader()));
+    let (credentials, tls) = watch_credentials(&settings, reloads)?;
     let audit = open_audit_log(&settings, reloads)?;
-    let peer_tls = tls.as_ref().and_then(Tls::client);
+    let trust = Trust { tokens: credentials.tokens.clone(), tls: credentials.tls.clone() };
+    let tokens = credentials.tokens.clone();
     let connections_max = descriptors::raise_limit().min(settings.memory_shares().connections);
     let server = Server::bind(listen, connections_max, tls).await.map_err(not_bound(listen))?;
     let second = match settings.kv_listen {
@@ -216,18 +232,18 @@ pub async fn serve(
     let operations = OperationLog::open(settings.node_id.clone(), store.clone())?;
     let metrics = Arc::new(Metrics::new(build.commit, store.meters()));
     let (watch, watched) = Watch::new();
-    let runtime = Runtime::start(&settings, secret, peer_tls.clone(), tokens.clone(), store, &metrics, watch.clone());
+    let registry = Registry::of(&settings).map(Arc::new);
+    let runtime = Runtime::start(&settings, credentials, registry.clone(), store, &metrics, watch.clone());
     let runtime = runtime.inspect_err(|_| restart::if_corrupt())?;
     Gatherer::start(&runtime, &metrics, &settings, watch, watched);
     log_start(&settings, build.page);
-    let trust = Trust { tokens: tokens.clone(), tls: peer_tls };
     let app = App::new(settings.clone(), build, runtime.clone(), operations.clone(), metrics.clone(), trust);
     app.check_options(given.clone());
     audit.iter().for_each(|log| app.audit_to(log.clone()));
-    let deregistered = register(&settings, runtime.clone());
+    let deregistered = register(registry, runtime.clone());
     let service =
         Service::new(settings, runtime.clone(), metrics, app.memory(), operations.clone(), tokens, audit.clone());
-    let stop_redis = serve_redis(&service, redis_listeners);
+    let stop_redis = serve_redis(&service, &runtime, redis_listeners);
     tokio::spawn(app.clone().record_history());
     let (stop, stopped) = watch::channel(false);
     let routes = Routes::of(app.clone());

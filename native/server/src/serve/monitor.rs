@@ -21,8 +21,8 @@ const CHECKS_PER_LINE: u64 = 5;
 /// Polls until cancelled. A check that gets no response is skipped.
 pub(super) async fn run(runtime: Arc<Runtime>, given: Arc<Options>) {
     given.without_effect().for_each(|warning| tracing::warn!("{warning}"));
-    if given.initial_nodes.is_some() && matches!(runtime.node(Node::cluster).await, Ok(Some(_))) {
-        tracing::info!("--initial-nodes applies only to an empty data directory; this node already has a cluster");
+    if given.initial_nodes.is_some() && matches!(runtime.node(Node::is_established).await, Ok(true)) {
+        tracing::info!("--initial-nodes applies only while a node is empty and alone; this node already has a cluster");
     }
     let (mut logged, mut ready_for) = (Logged::default(), Duration::ZERO);
     loop {

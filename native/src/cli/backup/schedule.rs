@@ -3,7 +3,7 @@
 
 use std::fs::{self, File, TryLockError};
 use std::io::{self, BufWriter, Write};
-use std::os::unix::fs::{DirBuilderExt as _, OpenOptionsExt as _};
+use std::os::unix::fs::DirBuilderExt as _;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
@@ -14,6 +14,7 @@ use tokio::time::{Instant, sleep, sleep_until};
 
 use super::save::{self, SaveError};
 use super::{amount, gap, open, target, warn};
+use crate::cli::private_file;
 use crate::cli::remote::arguments::ClientArguments;
 use crate::cli::remote::error::ClientError;
 
@@ -118,7 +119,7 @@ impl Job<'_> {
         let unwritable =
             |error| ClientError::Backup(format!("{} cannot be written: {error}", self.directory.display()));
         let (cluster, id) = (self.client.connect().await?, self.client.pin().text());
-        let file = File::options().write(true).create(true).truncate(true).mode(0o600).open(&partial);
+        let file = private_file::create(&partial);
         let saved = save::save(&cluster, id.clone(), self.prefix, BufWriter::new(file.map_err(unwritable)?)).await;
         let (file, tail) = saved.map_err(|error| match error {
             SaveError::Cluster(error) => error.into(),

@@ -1,7 +1,6 @@
 //! `quorate record`: records a running cluster for replay in the playground, one `/ws` message per line. Also checks a
 //! recording against the invariants that can be verified from events alone.
 
-use std::fs::File;
 use std::io::{self, BufWriter, Write as _};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -24,6 +23,7 @@ use tokio_tungstenite::tungstenite::{self, Message};
 use tokio_tungstenite::{WebSocketStream, client_async_with_config};
 
 use crate::cli::console;
+use crate::cli::private_file;
 use crate::cli::remote::arguments::ClientArguments;
 use crate::cli::remote::error::ClientError;
 
@@ -95,7 +95,7 @@ async fn record(arguments: &RecordArguments, path: &Path) -> Result<(), ClientEr
         // An unreachable cluster must not cost the earlier recording.
         arguments.client.responsive().await?;
     }
-    let mut file = BufWriter::new(File::create(path).map_err(unwritable)?);
+    let mut file = BufWriter::new(private_file::create(path).map_err(unwritable)?);
     let recorded = tokio::select! {
         recorded = timeout(arguments.length, record_messages(arguments, &keys, &mut file)) => recorded,
         _ = tokio::signal::ctrl_c() => Ok(Ok(())),

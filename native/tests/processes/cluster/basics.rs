@@ -240,7 +240,18 @@ fn an_empty_node_joins_another_cluster_on_request() {
     let root = tempfile::tempdir().expect("a directory");
     let [one, two] = ["node-1", "node-2"].map(|id| Node::started(root.path(), id, &[]));
     assert_eq!(one.write("key", &json!("mine")).status, 200);
-    let response = one.post("/gossip/join", &json!({ "node_id": "node-2", "address": two.address() }));
+    let address = format!("localhost:{}", two.port);
+    for wrong in [
+        json!({ "action": "add", "node_id": "other", "address": address }),
+        json!({ "action": "replace", "node_id": "node-1", "new_node_id": "other", "address": address }),
+        json!({ "action": "replace", "node_id": "other", "address": address }),
+    ] {
+        let response = one.post("/api/v1/cluster/members", &wrong);
+        assert_eq!(response.json()["error"]["may_have_taken_effect"], false, "{wrong}: {response:?}");
+        assert_eq!(one.get("/gossip/members").json()["total_members"], 1, "{wrong}");
+    }
+    let join = || one.post("/gossip/join", &json!({ "node_id": "node-2", "address": address }));
+    let response = join();
     assert_eq!(response.status, 200, "{}", response.message());
     two.wait_status("node-1", "alive", TIMEOUT);
     wait_until("node-2 serves the key written to node-1", || {
@@ -249,6 +260,7 @@ fn an_empty_node_joins_another_cluster_on_request() {
     });
     let cluster_id = |node: &Node| node.get("/status").json()["cluster"]["id"].clone();
     assert_eq!(cluster_id(&one), cluster_id(&two));
+    assert_eq!(join().status, 200, "it is a member already");
 }
 
 #[test]

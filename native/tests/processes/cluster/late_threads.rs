@@ -36,6 +36,9 @@ fn a_restarted_node_with_data_joins_no_other_cluster() {
     single.wait_log("two clusters with data cannot be merged");
     fs::remove_file(gate).expect("the test wrote it");
 
+    single.wait_log("another cluster runs at its seeds");
+    single.terminate();
+    single.start_and_wait(&[]);
     wait_until("the key is served", || single.get(KEY).status == 200);
     assert_eq!(cluster.nodes[0].get(KEY).status, 404);
 }

@@ -27,6 +27,26 @@ fn replacing_every_disk_loses_nothing_if_each_waits_for_ready() {
 }
 
 #[test]
+fn a_member_that_restarts_empty_and_without_seeds_serves_no_key_until_it_is_added_again() {
+    let mut cluster = Cluster::settled(3);
+    cluster.wait_voters();
+    let headers = [("Content-Type", "application/json"), ("If-None-Match", "*")];
+    let lock = |node: &Node| node.request("PUT", KEY, &headers, br#"{"value":1}"#);
+    assert_eq!(lock(&cluster.nodes[1]).status, 200);
+    let node = &mut cluster.nodes[0];
+    node.kill();
+    fs::remove_dir_all(&node.directory).expect("removes");
+    node.start(&[]);
+    let node = &cluster.nodes[0];
+    wait_until("it listens", || node.try_get("/health").is_some());
+    for response in [lock(node), node.read("key"), node.write("key", &json!(1)), node.get("/api/v1/keys")] {
+        assert!(response.status == 503 && response.message().contains("--seed-nodes"), "{response:?}");
+    }
+    cluster.nodes[1].cli(&["join", &node.address()]).expect("it is added");
+    wait_until("it knows the lock", || lock(node).status == 412);
+}
+
+#[test]
 fn empty_nodes_that_name_each_other_become_one_cluster() {
     for ran_alone in [0, 1, 3] {
         let root = tempfile::tempdir().expect("a directory");
@@ -66,6 +86,7 @@ fn seeds_in_another_cluster_are_reported_and_only_the_smaller_side_is_unready() 
         let ready = node.get("/ready");
         assert_eq!((ready.status == 200, ready.json().to_string().contains(REMEDY)), (is_ready, true));
         assert_eq!((node.metric("quorate_foreign_seeds"), node.metric("quorate_ready")), (1, is_ready.into()));
+        assert_eq!(node.read("key").status == 503, !is_ready, "only the larger side serves keys");
         let health = through.get("/api/v1/cluster/health").json();
         let warning = &health["warnings"][0];
         assert!(health["status"] == "degraded" && warning["code"] == "foreign_seeds", "{health}");

@@ -36,6 +36,11 @@ impl Registry {
     }
 
     fn start(&mut self) {
+        self.launch();
+        self.enable_authentication();
+    }
+
+    fn launch(&mut self) {
         let [plain, second, third] = self.ports;
         let arguments = if self.program == "etcd" {
             let (clients, peers) =
@@ -61,6 +66,9 @@ impl Registry {
         let mut command = Command::new(self.program);
         command.args(arguments.split_whitespace()).current_dir(self.root.path());
         self.process = Some(Process::spawn_logged(&mut command, &self.root.path().join("log")).expect("starts"));
+    }
+
+    fn enable_authentication(&self) {
         if self.program == "consul" {
             return wait_until("Consul has a leader", || {
                 self.send("GET", "/v1/acl/token/self", &Value::Null, SECRET).is_some()
@@ -197,19 +205,37 @@ fn nodes_form_one_cluster_through_etcd() {
 }
 
 #[test]
-fn only_an_initial_node_bootstraps_and_a_member_ignores_other_clusters() {
+fn a_node_that_consul_denies_does_not_bootstrap_and_names_the_cause() {
+    if !has_program("consul") {
+        return;
+    }
+    let mut registry = Registry::new("consul");
+    registry.start();
+    let mut node = Node::started(registry.root.path(), "a", &[]);
+    node.terminate();
+    node.set_flags(&[&registry.flags[0], "--initial-nodes=a"]);
+    node.start(&[]);
+    node.wait_log("the registry does not list this node: status 403");
+    assert_eq!(node.read("key").status, 503);
+}
+
+#[test]
+fn only_an_initial_node_bootstraps_and_only_the_larger_of_two_listed_clusters_serves() {
     if !has_program("etcd") {
         return;
     }
     let mut registry = Registry::new("etcd");
-    registry.start();
+    // Nodes get their credentials before the operator enables authentication.
+    registry.launch();
     let (mut first, mut plain) = (registry.node("first", &["--initial-nodes=first"]), registry.node("plain", &[]));
     plain.start(&[]);
-    plain.wait_log("to bootstrap a new one, set --initial-nodes");
-    wait_until("it has registered", || registry.lists(&plain));
+    plain.wait_log("to bootstrap a new cluster, set --initial-nodes");
+    wait_until("it has registered", || plain.get("/ready").message().contains("set --initial-nodes"));
+    registry.enable_authentication();
+    assert!(registry.lists(&plain));
     plain.kill();
     first.start(&[]);
-    first.wait_log(&format!("not bootstrapping while the registry lists {}", plain.address()));
+    first.wait_log(&format!("{} is listed, but has not responded", plain.address()));
     assert_eq!(bootstraps(&[&first, &plain]), 0);
     plain.start(&[]);
     wait_cluster(&[&first, &plain]);
@@ -219,12 +245,11 @@ fn only_an_initial_node_bootstraps_and_a_member_ignores_other_clusters() {
     assert_eq!(other.write("key", &json!(1)).status, 200);
     other.terminate();
     other.add_flags(&registry.flags.iter().map(String::as_str).collect::<Vec<_>>());
-    other.start_and_wait(&[]);
+    other.start(&[]);
     wait_until("it has registered", || registry.lists(&other));
     first.terminate();
     first.start_and_wait(&[]);
     wait_cluster(&[&first, &plain]);
-    assert!(
-        [&first, &other].iter().all(|node| node.get("/ready").status == 200 && !node.log().contains("join rejected"))
-    );
+    [&first, &other].iter().for_each(|node| node.wait_log("another cluster runs at its seeds"));
+    assert_eq!([&first, &other].map(|node| node.read("key").status), [404, 503]);
 }

@@ -19,6 +19,9 @@ use crate::support::{Node, wait_until, write_file};
 const SIGN: &str = r#"
 import json, sys, time, jwt
 from cryptography.hazmat.primitives.asymmetric import ec, ed25519, rsa
+signer = jwt.PyJWS()
+if "Ed25519" not in signer.get_algorithms():
+    signer.register_algorithm("Ed25519", jwt.get_algorithm_by_name("EdDSA"))
 curve = lambda: ec.generate_private_key(ec.SECP256R1())
 keys = {"rsa": ("RS256", rsa.generate_private_key(65537, 2048)), "ec": ("ES256", curve()), "next": ("ES256", curve()),
         "ed": ("EdDSA", ed25519.Ed25519PrivateKey.generate())}
@@ -31,7 +34,7 @@ def sign(case):
     claims = {"iss": "https://id.example.org", "aud": "quorate", "sub": "shop", "exp": time.time() + 600,
               "quorate_role": "write", **case}
     claims = {name: value for name, value in claims.items() if value is not None}
-    return jwt.PyJWS().encode(json.dumps(claims).encode(), key, alg, header)
+    return signer.encode(json.dumps(claims).encode(), key, alg, header)
 print(json.dumps({"tokens": [sign(case) for case in json.loads(sys.argv[1])], "keys": public}))
 "#;
 
@@ -48,10 +51,16 @@ impl Issuer {
         Self { tokens, keys: signed["keys"].clone(), root: tempfile::tempdir().expect("a directory") }
     }
 
-    /// Writes a key set. Like a real one, it also has a key for encryption.
+    /// Writes a key set. It also has a key for encryption, and unusable ones, which must all be skipped.
     fn publish(&self, names: &[&str]) -> String {
-        let other = json!({ "kty": "RSA", "use": "enc", "alg": "RSA-OAEP", "n": "AQ", "e": "AQAB" });
-        let keys: Vec<_> = names.iter().map(|name| &self.keys[name]).chain([&other]).collect();
+        let others = [
+            json!({ "kty": "RSA", "use": "enc", "alg": "RSA-OAEP", "n": "AQ", "e": "AQAB" }),
+            json!({ "kty": "RSA", "n": "AQ", "e": "AQAB" }),
+            json!({ "kty": "RSA", "e": "AQAB" }),
+            json!({ "kid": 7 }),
+            json!(null),
+        ];
+        let keys: Vec<_> = names.iter().map(|name| &self.keys[name]).chain(&others).collect();
         write_file(&self.root, "keys", &json!({ "keys": keys }).to_string())
     }
 
@@ -90,7 +99,9 @@ fn a_token_is_accepted_or_rejected_alike_over_http_and_on_the_redis_ports() {
         return;
     }
     let (cases, reasons): (Vec<_>, Vec<_>) = [
-        (json!({ "key": "rsa", "groups": vec!["a long group name"; 200] }), ""),
+        (json!({ "key": "rsa", "groups": vec!["0d3c5a52-8f0e-4b0b-9b8e-6f1f4f6f7a10"; 200] }), ""),
+        (json!({ "key": "ed", "alg": "Ed25519" }), ""),
+        (json!({ "quorate_role": ["offline_access", "read", "write"] }), ""),
         (json!({ "key": "ec", "aud": ["other", "quorate"], "nbf": now() + 20 }), ""),
         (json!({ "key": "ed", "header": { "typ": "at+jwt", "ver": 2 } }), ""),
         (json!({ "alg": "none" }), "RS256, ES256 or EdDSA"),
@@ -157,6 +168,59 @@ fn the_claims_decide_the_rights_and_the_subject_scopes_idempotency_keys() {
 }
 
 #[test]
+fn lines_of_the_tokens_file_give_rights_to_the_tokens_of_providers_until_they_are_removed() {
+    if !has_python_module("jwt, cryptography") {
+        return;
+    }
+    let keycloak = |roles: &[&str]| {
+        json!({ "aud": ["quorate", "account"], "typ": "Bearer", "azp": "shop", "realm_access": { "roles": ["admin"] },
+            "resource_access": { "quorate": { "roles": roles } } })
+    };
+    let entra =
+        |roles: &[&str]| json!({ "ver": "2.0", "tid": "b9419818", "oid": "5e1f", "azp": "75db", "roles": roles });
+    let kubernetes = |namespace: &str| {
+        json!({ "aud": ["quorate"], "sub": format!("system:serviceaccount:{namespace}:api"),
+            "kubernetes.io": { "namespace": namespace, "serviceaccount": { "name": "api", "uid": "14ee" } } })
+    };
+    let rules = "admin jwt resource_access.quorate.roles=operator
+        read jwt roles=Store.Read
+        write jwt roles=Shop.Write prefix=shop:
+        write jwt roles=Cart%20Write prefix=cart:
+        write jwt sub=system:serviceaccount:shop:api prefix=shop:
+        read jwt kubernetes.io.namespace=reports";
+    let (mut cases, expected): (Vec<_>, Vec<_>) = [
+        (keycloak(&["operator"]), json!(["admin", null])),
+        (keycloak(&["viewer"]), json!([null, null])),
+        (entra(&["Store.Read"]), json!(["read", null])),
+        (entra(&["Store.Read", "Shop.Write", "Cart Write"]), json!(["write", ["shop:", "cart:"]])),
+        (kubernetes("shop"), json!(["write", ["shop:"]])),
+        (kubernetes("reports"), json!(["read", null])),
+        (kubernetes("other"), json!([null, null])),
+    ]
+    .into_iter()
+    .unzip();
+    for case in &mut cases {
+        case["key"] = "rsa".into();
+        case["quorate_role"] = Value::Null;
+    }
+    let issuer = Issuer::sign(&cases);
+    let node = issuer.start_node();
+    let whoami = |token: &str| send(&node, token, "GET", "/api/v1/whoami");
+    assert!(whoami(&issuer.tokens[4]).message().contains("write jwt sub=system:serviceaccount:shop:api"));
+    write_file(&issuer.root, "tokens", &format!("admin admin-token-01234567890\n{rules}"));
+    wait_until("the rules are loaded", || whoami(&issuer.tokens[0]).status == 200);
+    for ((token, case), expected) in issuer.tokens.iter().zip(&cases).zip(expected) {
+        let shown = whoami(token).json();
+        assert_eq!(json!([shown["role"], shown["prefixes"]]), expected, "{case}");
+    }
+    let mut redis = strong(&node);
+    assert_eq!(redis.run(&format!("AUTH {}", issuer.tokens[0])), "+OK");
+    write_file(&issuer.root, "tokens", "admin admin-token-01234567890");
+    wait_until("the rules are removed", || whoami(&issuer.tokens[0]).status == 401);
+    assert!(redis.run("PING").starts_with("-NOAUTH"));
+}
+
+#[test]
 fn expiry_and_key_removal_end_streams_and_connections_without_a_restart() {
     if !has_python_module("jwt, cryptography") {
         return;
@@ -178,10 +242,12 @@ fn expiry_and_key_removal_end_streams_and_connections_without_a_restart() {
     assert!(is_revoked_after(old, &|| drop(issuer.publish(&["next"]))));
     assert_eq!(send(&node, new, "GET", "/api/v1/whoami").status, 200);
     write_file(&issuer.root, "keys", "{");
-    node.wait_log("keeping the previous configuration");
-    assert_eq!(send(&node, new, "GET", "/api/v1/whoami").status, 200);
+    node.wait_log("no JWT is accepted until it is corrected");
+    assert_eq!(send(&node, new, "GET", "/api/v1/whoami").status, 401);
+    issuer.publish(&["next"]);
+    wait_until("it is corrected", || send(&node, new, "GET", "/api/v1/whoami").status == 200);
 
-    assert!(is_revoked_after(new, &|| drop(issuer.publish(&[]))), "only a key for encryption is left");
+    assert!(is_revoked_after(new, &|| drop(issuer.publish(&[]))), "no usable key is left");
 
     // On a busy machine a token may expire before it is used, so later ones last longer.
     let mut seconds = 2;

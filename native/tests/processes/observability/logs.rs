@@ -77,7 +77,7 @@ fn the_journal_gets_priorities_and_no_timestamps() {
         node.wait_ready();
         fs::write(&tokens, "").expect("writes");
         let complaint = eventually("the error is logged", TIMEOUT, || {
-            node.log().lines().find(|line| line.contains("keeping the previous configuration")).map(str::to_owned)
+            node.log().lines().find(|line| line.contains("valid tokens are accepted")).map(str::to_owned)
         });
         assert!(complaint.starts_with("<3>"), "{complaint}");
         for line in node.log().lines() {

@@ -1,8 +1,10 @@
 //! How nodes send clients elsewhere. `tests/failover` kills nodes under real clients.
 
+use quorate_local::{Ports, redis_flags};
+
 use super::client::{Client, Value};
 use super::{eventual, eventual_port, start, strong, strong_port};
-use crate::support::{Node, wait_until};
+use crate::support::{Cluster, Node, wait_until};
 
 #[test]
 fn a_lower_read_quorum_does_not_count_until_its_change_has_taken_effect() {
@@ -50,8 +52,19 @@ fn primaries(port: u16) -> Vec<([i64; 2], u16)> {
 }
 
 #[test]
-fn a_standby_port_is_a_primary_that_lists_no_keys_and_redirects_to_a_replica() {
+fn a_node_has_no_standby_port_unless_it_is_asked_to() {
     let cluster = start(2, &[]);
+    assert_eq!(primaries(strong_port(&cluster.nodes[0])).len(), 1);
+    assert!(!cluster.nodes[0].log().contains("standby"));
+}
+
+#[test]
+fn a_standby_port_is_a_primary_that_lists_no_keys_and_redirects_to_a_replica() {
+    let cluster = Cluster::start_with(2, &["--redis-standby-offset=2"], |node| {
+        let first = Ports::TESTS.take(4).expect("free ports");
+        node.add_flags(&redis_flags([first, first + 1]).each_ref().map(String::as_str));
+    });
+    cluster.wait_voters();
     for number in [strong_port as fn(&Node) -> u16, eventual_port] {
         let (ports, mut found) = (cluster.nodes.iter().map(number).collect::<Vec<_>>(), Vec::new());
         wait_until("both nodes have a standby", || {

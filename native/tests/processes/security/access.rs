@@ -236,10 +236,10 @@ fn tokens_are_added_and_revoked_without_a_restart() {
     fs::write(&file, format!("read {other}")).expect("writes");
     wait_until("the new token is accepted", || status(other) == 200);
     assert_eq!(status(READER), 401);
-    // An invalid file leaves the previous tokens in effect.
-    fs::write(&file, "read").expect("writes");
-    node.wait_log("keeping the previous configuration");
-    assert_eq!((status(READER), status(other)), (401, 200));
+    // A malformed line neither keeps a removed token valid, nor blocks the other lines.
+    fs::write(&file, format!("read\nread {READER}")).expect("writes");
+    node.wait_log("only its 1 valid tokens are accepted");
+    assert_eq!((status(READER), status(other)), (200, 401));
 }
 
 #[test]

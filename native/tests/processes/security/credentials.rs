@@ -3,6 +3,7 @@
 use std::fs;
 use std::io::{Read as _, Write as _};
 use std::net::TcpStream;
+use std::os::unix::fs::PermissionsExt as _;
 
 use serde_json::json;
 
@@ -33,6 +34,19 @@ fn only_a_node_with_an_admin_token_joins() {
     second.wait_ready();
     let members = first.request("GET", "/gossip/members", &AS_ADMIN, b"").json();
     assert_eq!(members["total_members"], 2, "{members}");
+}
+
+#[test]
+fn only_their_owner_can_read_the_files_that_name_keys() {
+    let root = tempfile::tempdir().expect("a directory");
+    let log = root.path().join("log");
+    let node = Node::started(root.path(), "a", &["--log-file", log.to_str().expect("text")]);
+    let recording = write_file(&root, "recording", "an earlier one");
+    fs::set_permissions(&recording, fs::Permissions::from_mode(0o644)).expect("sets");
+    node.cli(&["record", "--out", &recording, "--for", "100ms"]).expect("records");
+    for path in [log, recording.into(), node.directory.clone()] {
+        assert_eq!(fs::metadata(&path).expect("exists").permissions().mode() & 0o077, 0, "{}", path.display());
+    }
 }
 
 #[test]

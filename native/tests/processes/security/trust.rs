@@ -57,8 +57,8 @@ fn a_node_with_a_secret_does_not_join_a_cluster_without_one() {
 /// The paths of a CA certificate, a certificate that it has signed for this machine, and that certificate's key.
 pub(crate) struct Certificates {
     pub(crate) authority: PathBuf,
-    certificate: PathBuf,
-    key: PathBuf,
+    pub(super) certificate: PathBuf,
+    pub(super) key: PathBuf,
 }
 
 impl Certificates {

@@ -4,7 +4,7 @@ use std::fs;
 
 use serde_json::json;
 
-use crate::support::{Cluster, Node, free_port};
+use crate::support::{Cluster, Node, free_port, wait_until};
 
 /// The log line of a reload that found no changes.
 const UNCHANGED: &str = "reloaded all files; nothing has changed";
@@ -71,21 +71,22 @@ fn the_secret_is_rotated_while_the_cluster_serves() {
         write(&node.id, "one secret of many");
         node.set_flags(&["--peer-secret-file", secret(&node.id).to_str().expect("text")]);
     });
-    let change = |node: &Node| {
-        write(&node.id, "another one of many");
+    let change = |node: &Node, secrets: &str| {
+        let changes = || node.log().matches("the cluster secret has changed").count();
+        let before = changes();
+        write(&node.id, secrets);
         node.signal("HUP");
-        node.wait_log("the cluster secret has changed");
+        wait_until("it is reloaded", || changes() > before);
     };
     let restart = |cluster: &mut Cluster, index: usize| {
         cluster.nodes[index].kill();
         cluster.restart(index);
         assert_eq!(cluster.nodes[index].write("key", &json!(index)).status, 200);
     };
-    change(&cluster.nodes[0]);
-    // This node has only the old secret.
-    restart(&mut cluster, 1);
-    change(&cluster.nodes[1]);
-    change(&cluster.nodes[2]);
-    // After its restart, each node has only the new secret.
-    (0..3).for_each(|index| restart(&mut cluster, index));
+    for secrets in ["one secret of many\nanother one of many", "another one of many"] {
+        for index in 0..3 {
+            change(&cluster.nodes[index], secrets);
+            restart(&mut cluster, (index + 1) % 3);
+        }
+    }
 }

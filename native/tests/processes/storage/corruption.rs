@@ -314,7 +314,9 @@ fn a_node_with_a_new_disk_names_the_corrupt_key_that_it_waits_for() {
     cluster.nodes.iter_mut().for_each(|node| node.start(&seeds));
     let new = &cluster.nodes[2];
     new.wait_log("cannot pull the key \"key-001-corrupt\"");
-    wait_until("/ready names the key", || new.get("/ready").message().contains("key-001-corrupt"));
+    wait_until("a warning names the key", || new.get("/api/v1/status").json().to_string().contains("key-001-corrupt"));
+    let unauthenticated = new.get("/ready").message();
+    assert!(unauthenticated.contains("corrupt key") && !unauthenticated.contains("key-001"), "{unauthenticated}");
     wait_until("the key is written", || cluster.nodes[0].request("DELETE", &paths[0], &[], b"").status == 200);
     new.wait_ready();
     written.values.insert(paths[0].clone(), None);

@@ -120,9 +120,10 @@ pub(super) fn from_node_output(
         node::Output::LayoutChanged { token: REPLICATION_CHANGE, result: Err(error) } => {
             HostOutput::Rejected(error.into())
         }
-        // Not needed here: names are addresses, no node is introduced, operators inspect the layout directly, and no
+        // Not needed here: names are addresses, nodes have seeds, none is introduced, operators inspect the layout directly, and no
         // application uses user events or queries.
         node::Output::Address(_)
+        | node::Output::LookUp
         | node::Output::Introduced { .. }
         | node::Output::LayoutChanged { .. }
         | node::Output::Fired { .. }

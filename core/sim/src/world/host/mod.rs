@@ -322,7 +322,14 @@ impl Host {
         let mut disk = || disks.next().expect("a disk for every part");
         let address = address_of(&self.node);
         let wall = self.clock.read(now);
-        let start = node::Start { node: self.node.clone(), address, config: self.config.clone(), seeds, wall };
+        let start = node::Start {
+            node: self.node.clone(),
+            address,
+            config: self.config.clone(),
+            seeds,
+            discovery: node::discovery::Discovery::default(),
+            wall,
+        };
         let node = Node::start(now, start, disk(), self.rng.fork()).expect("a readable disk with intact rows");
         let mut shards: Vec<_> = (0..SHARDS)
             .map(|index| {
@@ -458,12 +465,8 @@ impl Host {
             && let Some(process) = &mut self.process
         {
             self.peer_versions.insert(from.clone(), max_cluster_version);
-            let (node, address) = (from.clone(), address_of(&from));
-            process.inputs.push_back(ProcessInput::Node(node::Input::Speaks {
-                node,
-                address,
-                level: max_cluster_version,
-            }));
+            let speaks = node::Input::Speaks { node: from.clone(), level: max_cluster_version };
+            process.inputs.push_back(ProcessInput::Node(speaks));
         }
         let input = match &envelope.message {
             Message::Node(_) => ProcessInput::Node(node::Input::Message { from, envelope }),

@@ -8,9 +8,10 @@ use axum::response::Response;
 use hyper::StatusCode;
 use quorate_api::{ClusterMember, ClusterMembersResponse, LeaveResponse, MemberChangeRequest, MemberChangeResponse};
 use quorate_core::id::{Address, NodeId};
-use quorate_core::layout::Role;
+use quorate_core::layout::{ChangeError, Role};
 use quorate_core::membership::Member;
-use quorate_core::node::LayoutRequest;
+use quorate_core::node::{LayoutRequest, Node};
+use quorate_storage::Store;
 use serde::Deserialize;
 
 use super::layout_change::{check_regions, removal, replacement};
@@ -26,8 +27,8 @@ use crate::observability::trace::state_text;
 const BODY_BYTES_MAX: usize = 4_096;
 
 impl App {
-    /// Invites the node at an address, and returns its id once it is a member. An unexpected id is an error, but the
-    /// node remains a member.
+    /// Invites the node at an address, and returns its id once it is a member. A node with an unexpected id is not
+    /// invited.
     pub(crate) async fn introduce(
         &self,
         address: &str,
@@ -39,12 +40,14 @@ impl App {
             ));
         }
         let Endpoint(address) = address.parse().map_err(|error: UnitError| ApiError::invalid(error.to_string()))?;
-        let found = self.runtime.introduce(address.clone()).await?;
+        let invitee = self.runtime.identify(address.clone()).await?;
+        let found = invitee.node.clone();
         if let Some(expected) = expected.filter(|expected| *expected != found) {
             return Err(ApiError::conflict(format!(
-                "the node at {address} is {found}, not {expected}; it has joined the cluster anyway"
+                "the node at {address} is {found}, not {expected}; nothing was changed"
             )));
         }
+        self.runtime.introduce(invitee).await?;
         Ok((found, address))
     }
 }
@@ -135,7 +138,10 @@ async fn remove(app: &App, node: NodeId) -> Result<Response, ApiError> {
 async fn replace(app: &App, old: NodeId, new: Option<NodeId>, address: Option<String>) -> Result<Response, ApiError> {
     let joins = address.is_some();
     let new = match (address, new) {
-        (Some(address), expected) => app.introduce(&address, expected).await?.0,
+        (Some(address), expected) => {
+            check_owner(app, old.clone()).await?;
+            app.introduce(&address, expected).await?.0
+        }
         (None, Some(new)) => new,
         (None, None) => {
             return Err(ApiError::invalid(
@@ -152,6 +158,15 @@ async fn replace(app: &App, old: NodeId, new: Option<NodeId>, address: Option<St
     let id = proposal.await.map_err(|error| if joins { joined(error) } else { error })?;
     let (new_node_id, layout_version) = (Some(new.into()), Some(id.version));
     Ok(response::json(&MemberChangeResponse { new_node_id, layout_version, ..changed("replace", old) }))
+}
+
+/// Fails unless a node is an owner, so that its replacement does not join in vain.
+async fn check_owner(app: &App, old: NodeId) -> Result<(), ApiError> {
+    let check = move |node: &Node<Store>| match node.rings().layout().is_owner(&old) {
+        true => Ok(()),
+        false => Err(ChangeError::NotAnOwner(old)),
+    };
+    Ok(app.runtime.node(check).await??)
 }
 
 /// Decommissions this node: it hands off its data, and then its process exits.

@@ -445,11 +445,11 @@ impl From<JoinError> for ApiError {
     fn from(error: JoinError) -> Self {
         let (failure, retryable) = match error {
             JoinError::Refused(_) => (Failure::Conflict, false),
-            JoinError::NoAnswer(_) => (Failure::Timeout, true),
+            JoinError::NoAnswer(_) | JoinError::Unreachable { .. } => (Failure::Timeout, true),
             JoinError::NotNow(_) => (Failure::NotReady, true),
         };
         let api = Self::new(failure, error.to_string()).retryable(retryable);
-        if failure == Failure::Timeout { api.with_unknown_outcome() } else { api }
+        if matches!(error, JoinError::NoAnswer(_)) { api.with_unknown_outcome() } else { api }
     }
 }
 

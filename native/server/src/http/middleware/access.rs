@@ -30,6 +30,7 @@ use crate::http::spec::route::{Access, Route};
 use crate::http::spec::schema::Field;
 use crate::http::{App, InFlight};
 use crate::observability::spans;
+use crate::peer;
 use crate::security::tokens::{Prefixes, Role, Token, Tokens};
 
 /// The response headers that CORS exposes to scripts.
@@ -104,6 +105,9 @@ impl Gate {
         handler: impl FnOnce(Request) -> A,
     ) -> Response {
         let Self { app, route, .. } = self;
+        if !app.runtime.first_start.is_over() && ![peer::PATH, "/health"].contains(&route.path) {
+            Box::pin(app.runtime.first_start.until_over()).await;
+        }
         if let Err(error) = app.check_cluster(request.headers()) {
             return error.into_response();
         }

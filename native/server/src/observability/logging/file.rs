@@ -28,8 +28,6 @@ pub struct LogFileError {
 #[derive(Debug)]
 pub(crate) struct LogFile {
     path: PathBuf,
-    /// The permissions of a new file, before the umask.
-    mode: u32,
     /// Reports unwritten lines. It must not write to this file.
     report: fn(&str),
     state: Mutex<State>,
@@ -67,25 +65,16 @@ impl LogFile {
     ///
     /// # Errors
     /// [`LogFileError`], except for a full disk, which may be temporary.
-    pub(super) fn open(path: &Path) -> Result<Self, LogFileError> {
-        Self::with_mode(path, 0o666, to_stderr)
-    }
-
-    /// Like [`Self::open`], for a log that only its owner may read.
-    pub(super) fn open_private(path: &Path, report: fn(&str)) -> Result<Self, LogFileError> {
-        Self::with_mode(path, 0o600, report)
-    }
-
-    fn with_mode(path: &Path, mode: u32, report: fn(&str)) -> Result<Self, LogFileError> {
+    pub(super) fn open(path: &Path, report: fn(&str)) -> Result<Self, LogFileError> {
         let failed = |source| LogFileError { path: path.into(), source };
         let path = std::path::absolute(path).map_err(failed)?;
-        let file = match open(&path, mode) {
+        let file = match open(&path) {
             Ok(file) => Some(file),
             Err(error) if error.kind() == io::ErrorKind::StorageFull => None,
             Err(error) => return Err(failed(error)),
         };
         let state = Mutex::new(State { file, is_torn: is_torn(&path), ..State::default() });
-        Ok(Self { path, mode, report, state })
+        Ok(Self { path, report, state })
     }
 
     /// Writes an event, or buffers it until it can be written.
@@ -104,10 +93,8 @@ impl LogFile {
     pub(super) fn close(&self) {
         let mut state = self.state();
         state.is_closed = true;
-        if self.flush(state)
-            && let Some(losses) = self.recover()
-        {
-            (self.report)(&losses);
+        if self.flush(state) {
+            self.recover();
         }
     }
 
@@ -119,7 +106,7 @@ impl LogFile {
     fn flush(&self, mut state: MutexGuard<'_, State>) -> bool {
         // Anything written to a deleted file would be lost.
         let must_open = state.file.as_ref().is_none_or(is_deleted);
-        let opened = if must_open { state.begin(open(&self.path, self.mode)) } else { Ok(()) };
+        let opened = if must_open { state.begin(open(&self.path)) } else { Ok(()) };
         let path = self.path.display();
         let Err(error) = opened.and_then(|()| state.drain()) else { return true };
         if let Some(Unwritten { buffered, lost }) = state.note_failure() {
@@ -131,12 +118,16 @@ impl LogFile {
         false
     }
 
-    /// Ends a failure, and describes its losses if it had any.
-    fn recover(&self) -> Option<String> {
-        let state = &mut *self.state();
+    /// Ends a failure, and reports its losses if it had any.
+    fn recover(&self) {
+        let mut state = self.state();
         let lost = state.lost - state.lost_before;
-        (state.reported, state.lost_before) = (None, state.lost);
-        (lost > 0).then(|| format!("{lost} log lines were lost while {} could not be written", self.path.display()))
+        state.reported = None;
+        state.lost_before = state.lost;
+        drop(state);
+        if lost > 0 {
+            (self.report)(&format!("{lost} log lines were lost while {} could not be written", self.path.display()));
+        }
     }
 
     fn state(&self) -> MutexGuard<'_, State> {
@@ -149,15 +140,16 @@ impl Reload for LogFile {
         let own = self.state().file.as_ref().and_then(|file| file_id(file.metadata()));
         let has_moved = own.is_none() || own != file_id(fs::metadata(&self.path));
         // Open without holding the lock, which every logging thread needs.
-        let opened = has_moved.then(|| open(&self.path, self.mode));
+        let opened = has_moved.then(|| open(&self.path));
         let mut state = self.state();
         let is_new = opened.is_some_and(|opened| state.begin(opened).is_ok());
         if !self.flush(state) {
             return Ok(None);
         }
+        self.recover();
         let opened =
             || format!("opened a new log file at {} because the old one was moved or deleted", self.path.display());
-        Ok(self.recover().or_else(|| is_new.then(opened)))
+        Ok(is_new.then(opened))
     }
 }
 
@@ -214,13 +206,14 @@ impl State {
     }
 }
 
-fn open(path: &Path, mode: u32) -> io::Result<File> {
+/// Only its owner may read a new file, because every log can name keys.
+fn open(path: &Path) -> io::Result<File> {
     if let Some(directory) = path.parent() {
         fs::create_dir_all(directory)?;
     }
     // A pipe without a reader must not block.
     let flags = rustix::fs::OFlags::NONBLOCK.bits().cast_signed();
-    OpenOptions::new().create(true).append(true).mode(mode).custom_flags(flags).open(path)
+    OpenOptions::new().create(true).append(true).mode(0o600).custom_flags(flags).open(path)
 }
 
 pub(super) fn to_stderr(report: &str) {
@@ -257,7 +250,7 @@ mod tests {
     fn no_line_is_lost_when_the_file_is_moved_truncated_or_deleted_with_its_directory() {
         let root = tempfile::tempdir().expect("a directory");
         let path = root.path().join("logs/quorate.log");
-        let log = LogFile::open(&path).expect("it makes the directory");
+        let log = LogFile::open(&path, to_stderr).expect("it makes the directory");
         log.write(b"one\n");
         let moved = root.path().join("quorate.log.1");
         fs::rename(&path, &moved).expect("moves");
@@ -278,9 +271,10 @@ mod tests {
 
     #[test]
     fn lines_are_buffered_up_to_a_limit_while_the_file_is_unwritable() {
+        static REPORT: Mutex<String> = Mutex::new(String::new());
         let root = tempfile::tempdir().expect("a directory");
         let (directory, path) = (root.path().join("logs"), root.path().join("logs/quorate.log"));
-        let log = LogFile::open(&path).expect("opens");
+        let log = LogFile::open(&path, |report| *REPORT.lock().expect("free") = report.into()).expect("opens");
         fs::remove_dir_all(&directory).expect("deletes");
         fs::write(&directory, "a file in its place").expect("writes");
         let line = [b'x'; 1_024];
@@ -290,8 +284,9 @@ mod tests {
         assert_eq!(log.reload(), Ok(None));
         assert_eq!(log.unwritten(), Unwritten { buffered: WAITING_BYTES_MAX / line.len(), lost: 3 });
         fs::remove_file(&directory).expect("deletes");
-        let change = log.reload().expect("good").expect("news");
-        assert!(change.starts_with("3 log lines were lost"), "{change}");
+        log.reload().expect("good");
+        let report = REPORT.lock().expect("free").clone();
+        assert!(report.starts_with("3 log lines were lost"), "{report}");
         assert_eq!(read(&path).len(), WAITING_BYTES_MAX);
     }
 
@@ -304,7 +299,7 @@ mod tests {
         state.waiting.push_back(b"one\n".to_vec());
         state.waiting_bytes = 4;
         assert_eq!(state.drain().expect_err("it is full").kind(), io::ErrorKind::StorageFull);
-        state.begin(open(&path, 0o600)).expect("opens");
+        state.begin(open(&path)).expect("opens");
         state.drain().expect("writes");
         assert_eq!((read(&path).as_str(), state.waiting_bytes), ("one\n", 0));
     }
@@ -315,7 +310,7 @@ mod tests {
         let path = root.path().join("quorate.log");
         for (before, after) in [("", "two\n"), ("on", "on\ntwo\n"), ("one\n", "one\ntwo\n")] {
             fs::write(&path, before).expect("writes");
-            LogFile::open(&path).expect("opens").write(b"two\n");
+            LogFile::open(&path, to_stderr).expect("opens").write(b"two\n");
             assert_eq!(read(&path), after);
         }
     }
@@ -323,7 +318,7 @@ mod tests {
     #[test]
     fn a_path_that_cannot_be_a_file_is_refused_at_the_start() {
         let root = tempfile::tempdir().expect("a directory");
-        let message = LogFile::open(root.path()).expect_err("it is a directory").to_string();
+        let message = LogFile::open(root.path(), to_stderr).expect_err("it is a directory").to_string();
         assert!(message.contains(root.path().to_str().expect("text")), "{message}");
     }
 }

@@ -14,6 +14,7 @@ use tracing_subscriber::{EnvFilter, Layer as _, fmt};
 
 use crate::config::{LogFormat, Settings};
 use crate::process::reload::{self, Reloads};
+use crate::text;
 use destination::{Destination, marked};
 pub use file::LogFileError;
 pub(crate) use file::{LogFile, Unwritten};
@@ -26,12 +27,12 @@ static MAIN_FILE: OnceLock<Arc<LogFile>> = OnceLock::new();
 /// The other log files of this process.
 static OTHER_FILES: Mutex<Vec<Weak<LogFile>>> = Mutex::new(Vec::new());
 
-/// Opens a log that only its owner may read. Its unwritten lines are reported in the main log.
-pub(crate) fn open_private(path: &Path) -> Result<Arc<LogFile>, LogFileError> {
-    let file = Arc::new(LogFile::open_private(path, |report| {
+/// Opens a further log. Its unwritten lines are reported in the main log.
+pub(crate) fn open_other(path: &Path) -> Result<Arc<LogFile>, LogFileError> {
+    let file = Arc::new(LogFile::open(path, |report| {
         tracing::error!("{report}");
-        // Both files may be on the same full disk.
-        if MAIN_FILE.get().is_some() {
+        // Both files may be on the same full disk, and `RUST_LOG` may hide even errors.
+        if MAIN_FILE.get().is_some() || !tracing::enabled!(tracing::Level::ERROR) {
             file::to_stderr(report);
         }
     })?);
@@ -54,7 +55,7 @@ impl Log {
     pub fn start(settings: &Settings) -> Result<Self, LogFileError> {
         let destination = match &settings.log_file {
             Some(path) => {
-                let file = LogFile::open(path)?;
+                let file = LogFile::open(path, file::to_stderr)?;
                 Destination::File(MAIN_FILE.get_or_init(|| file.into()).clone())
             }
             None => Destination::of_stderr(),
@@ -100,6 +101,7 @@ impl Log {
 
     /// Reports a fatal error on standard error, and in the log file if there is one.
     pub fn report_error(&self, reason: impl std::fmt::Display) {
+        let reason = text::without_credentials(&reason.to_string());
         let text = format!("quorate: {reason}\n").into_bytes();
         let text = if matches!(self.0, Destination::Journal) { marked(tracing::Level::ERROR, &text) } else { text };
         // Standard error may be closed; the exit code still reports the failure.

@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
 
+use crate::cli::private_file;
 use crate::cli::remote::error::ClientError;
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
@@ -50,7 +51,7 @@ impl StateFile {
     pub(super) fn save(&self, state: &State) -> Result<(), ClientError> {
         let save = || {
             let temporary = self.path.with_added_extension("new");
-            let mut file = File::create(&temporary)?;
+            let mut file = private_file::create(&temporary)?;
             file.write_all(format!("{}\n", serde_json::to_string_pretty(state)?).as_bytes())?;
             file.sync_all()?;
             fs::rename(temporary, &self.path)

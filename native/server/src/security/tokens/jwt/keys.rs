@@ -2,37 +2,77 @@
 
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
-use jsonwebtoken::crypto::{CryptoProvider, JwtVerifier, KeyUtils};
-use jsonwebtoken::errors::ErrorKind;
-use jsonwebtoken::{Algorithm, DecodingKey, DecodingKeyKind, signature};
 use ring::signature::{ECDSA_P256_SHA256_FIXED, ED25519, RSA_PKCS1_2048_8192_SHA256};
 use ring::signature::{RsaPublicKeyComponents, UnparsedPublicKey};
 use serde::Deserialize;
-use sha2::{Digest as _, Sha256};
+use serde_json::Value;
 
 /// Most usable keys in a set. A token without a key ID is checked against each.
 const KEYS_MAX: usize = 100;
 
-/// Verifies signatures for `jsonwebtoken`. A node signs nothing.
-pub(super) static PROVIDER: CryptoProvider = CryptoProvider {
-    signer_factory: |_, _| Err(ErrorKind::InvalidAlgorithm.into()),
-    verifier_factory: |algorithm, key| Ok(Box::new(Verifier(*algorithm, key.clone()))),
-    key_utils: KeyUtils::new_unimplemented(),
-};
+/// A supported signature algorithm.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Algorithm {
+    Rs256,
+    Es256,
+    Ed25519,
+}
 
-/// A key, which verifies only its one algorithm (RFC 8725, 3.1).
-#[derive(Debug)]
+impl Algorithm {
+    pub(super) fn named(name: &str) -> Option<Self> {
+        match name {
+            "RS256" => Some(Self::Rs256),
+            "ES256" => Some(Self::Es256),
+            // RFC 9864 has added the second name.
+            "EdDSA" | "Ed25519" => Some(Self::Ed25519),
+            _ => None,
+        }
+    }
+}
+
+/// A public key, which verifies only its one algorithm (RFC 8725, 3.1).
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) enum Public {
+    Rs256 { modulus: Vec<u8>, exponent: Vec<u8> },
+    Es256 { point: Vec<u8> },
+    Ed25519 { point: Vec<u8> },
+}
+
+impl Public {
+    pub(super) fn has_signed(&self, algorithm: Algorithm, message: &[u8], signature: &[u8]) -> bool {
+        let checked = match (self, algorithm) {
+            (Self::Rs256 { modulus, exponent }, Algorithm::Rs256) => {
+                let key = RsaPublicKeyComponents { n: modulus, e: exponent };
+                key.verify(&RSA_PKCS1_2048_8192_SHA256, message, signature)
+            }
+            (Self::Es256 { point }, Algorithm::Es256) => {
+                UnparsedPublicKey::new(&ECDSA_P256_SHA256_FIXED, point).verify(message, signature)
+            }
+            (Self::Ed25519 { point }, Algorithm::Ed25519) => {
+                UnparsedPublicKey::new(&ED25519, point).verify(message, signature)
+            }
+            _ => return false,
+        };
+        checked.is_ok()
+    }
+}
+
+#[derive(Debug, PartialEq, Eq)]
 pub(super) struct Key {
     pub(super) id: Option<String>,
-    pub(super) algorithm: Algorithm,
-    pub(super) public: DecodingKey,
-    /// Identifies the key across reloads.
-    pub(super) fingerprint: [u8; 32],
+    pub(super) public: Public,
+}
+
+/// The usable keys of a set, and why others of a supported type are not.
+#[derive(Debug, Default, PartialEq, Eq)]
+pub(super) struct KeySet {
+    pub(super) keys: Vec<Key>,
+    pub(super) skipped: Vec<String>,
 }
 
 #[derive(Deserialize)]
-struct KeySet {
-    keys: Vec<Jwk>,
+struct Document {
+    keys: Vec<Value>,
 }
 
 #[derive(Deserialize)]
@@ -50,57 +90,61 @@ struct Jwk {
     d: Option<String>,
 }
 
-/// Parses a key set. Keys for other algorithms or for encryption are skipped, as issuers publish them in the same set.
-pub(super) fn parse(text: &str) -> Result<Vec<Key>, String> {
-    let set: KeySet = serde_json::from_str(text).map_err(|error| {
+/// Parses a key set. An unusable key does not affect the others (RFC 7517, 5). Keys for other algorithms or for
+/// encryption are not even reported, as issuers publish them in the same set.
+pub(super) fn parse(text: &str) -> Result<KeySet, String> {
+    let document: Document = serde_json::from_str(text).map_err(|error| {
         // The parser's message could quote a private key.
         format!(r#"expected a JSON Web Key Set, {{"keys": [{{"kty": ..}}, ..]}} (line {})"#, error.line())
     })?;
-    let numbered = set.keys.iter().zip(1..);
-    let keys = numbered.filter_map(|(jwk, number)| jwk.key().map_err(|why| format!("key {number} {why}")).transpose());
-    match keys.collect::<Result<Vec<_>, _>>()? {
-        keys if keys.len() > KEYS_MAX => Err(format!("it has more than {KEYS_MAX} keys: remove the retired ones")),
-        keys => Ok(keys),
+    let mut set = KeySet::default();
+    for (entry, number) in document.keys.into_iter().zip(1..) {
+        let jwk = Jwk::deserialize(entry).map_err(|_| String::from("lacks kty, or has a field of the wrong type"));
+        match jwk.and_then(Jwk::key) {
+            Ok(None) => {}
+            Ok(Some(key)) if set.keys.len() < KEYS_MAX => set.keys.push(key),
+            Ok(Some(_)) => set.skipped.push(format!("key {number} exceeds the limit of {KEYS_MAX} keys")),
+            Err(reason) => set.skipped.push(format!("key {number} {reason}")),
+        }
     }
+    Ok(set)
 }
 
 impl Jwk {
-    fn key(&self) -> Result<Option<Key>, String> {
+    fn key(self) -> Result<Option<Key>, String> {
         if self.d.is_some() {
             return Err("is a private key: give nodes only the public one".into());
         }
-        let (algorithm, names): (_, &[&str]) = match (&*self.kty, self.crv.as_deref()) {
-            ("RSA", _) => (Algorithm::RS256, &["RS256"]),
-            ("EC", Some("P-256")) => (Algorithm::ES256, &["ES256"]),
-            ("OKP", Some("Ed25519")) => (Algorithm::EdDSA, &["EdDSA", "Ed25519"]),
+        let algorithm = match (&*self.kty, self.crv.as_deref()) {
+            ("RSA", _) => Algorithm::Rs256,
+            ("EC", Some("P-256")) => Algorithm::Es256,
+            ("OKP", Some("Ed25519")) => Algorithm::Ed25519,
             _ => return Ok(None),
         };
-        let verifies = self.alg.as_deref().is_none_or(|name| names.contains(&name))
+        let verifies = self.alg.as_deref().is_none_or(|name| Algorithm::named(name) == Some(algorithm))
             && self.r#use.as_deref().is_none_or(|purpose| purpose == "sig")
             && self.key_ops.as_ref().is_none_or(|operations| operations.iter().any(|name| name == "verify"));
         if !verifies {
             return Ok(None);
         }
-        let (public, material) = self.public_key(algorithm)?;
-        let fingerprint = Sha256::digest(material).into();
-        Ok(Some(Key { id: self.kid.clone(), algorithm, public, fingerprint }))
+        Ok(Some(Key { public: self.public(algorithm)?, id: self.kid }))
     }
 
-    fn public_key(&self, algorithm: Algorithm) -> Result<(DecodingKey, Vec<u8>), String> {
-        if algorithm == Algorithm::RS256 {
-            let (modulus, exponent) = (number(&self.n, "n")?, number(&self.e, "e")?);
-            if !(256..=1_024).contains(&modulus.len()) {
-                return Err(format!("has {} bits, but an RSA key needs 2048 to 8192", modulus.len() * 8));
+    fn public(&self, algorithm: Algorithm) -> Result<Public, String> {
+        Ok(match algorithm {
+            Algorithm::Rs256 => {
+                let modulus = number(&self.n, "n")?;
+                if !(256..=1_024).contains(&modulus.len()) {
+                    return Err(format!("has {} bits, but an RSA key needs 2048 to 8192", modulus.len() * 8));
+                }
+                Public::Rs256 { modulus, exponent: number(&self.e, "e")? }
             }
-            return Ok((DecodingKey::from_rsa_raw_components(&modulus, &exponent), [modulus, exponent].concat()));
-        }
-        if algorithm == Algorithm::ES256 {
             // An uncompressed point (SEC 1). Some libraries omit the leading zeros of a coordinate.
-            let point = [vec![4], padded(number(&self.x, "x")?)?, padded(number(&self.y, "y")?)?].concat();
-            return Ok((DecodingKey::from_ec_der(&point), point));
-        }
-        let point = padded(number(&self.x, "x")?)?;
-        Ok((DecodingKey::from_ed_der(&point), point))
+            Algorithm::Es256 => Public::Es256 {
+                point: [vec![4], padded(number(&self.x, "x")?)?, padded(number(&self.y, "y")?)?].concat(),
+            },
+            Algorithm::Ed25519 => Public::Ed25519 { point: padded(number(&self.x, "x")?)? },
+        })
     }
 }
 
@@ -114,30 +158,4 @@ fn number(field: &Option<String>, name: &str) -> Result<Vec<u8>, String> {
 fn padded(digits: Vec<u8>) -> Result<Vec<u8>, String> {
     let zeros = 32_usize.checked_sub(digits.len()).ok_or("has a coordinate of more than 32 bytes")?;
     Ok([vec![0; zeros], digits].concat())
-}
-
-struct Verifier(Algorithm, DecodingKey);
-
-impl signature::Verifier<Vec<u8>> for Verifier {
-    fn verify(&self, message: &[u8], signature: &Vec<u8>) -> Result<(), signature::Error> {
-        let checked = match (self.0, self.1.kind()) {
-            (Algorithm::RS256, DecodingKeyKind::RsaModulusExponent { n, e }) => {
-                RsaPublicKeyComponents { n, e }.verify(&RSA_PKCS1_2048_8192_SHA256, message, signature)
-            }
-            (Algorithm::ES256, DecodingKeyKind::SecretOrDer(point)) => {
-                UnparsedPublicKey::new(&ECDSA_P256_SHA256_FIXED, point).verify(message, signature)
-            }
-            (Algorithm::EdDSA, DecodingKeyKind::SecretOrDer(point)) => {
-                UnparsedPublicKey::new(&ED25519, point).verify(message, signature)
-            }
-            _ => Err(ring::error::Unspecified),
-        };
-        checked.map_err(|_| signature::Error::new())
-    }
-}
-
-impl JwtVerifier for Verifier {
-    fn algorithm(&self) -> Algorithm {
-        self.0
-    }
 }

@@ -1,124 +1,131 @@
-//! JSON Web Tokens as clients' access tokens (RFC 7519, RFC 8725). They never authenticate a peer.
+//! JSON Web Tokens as clients' access tokens (RFC 7515, RFC 7519, RFC 8725). They never authenticate a peer.
 
+mod claims;
 mod keys;
 
+use std::fs;
 use std::sync::Arc;
 use std::time::Duration;
 
-use jsonwebtoken::errors::{Error, ErrorKind};
-use jsonwebtoken::{Algorithm, Validation};
+use base64::Engine as _;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use quick_cache::sync::Cache;
-use serde_json::{Map, Value};
+use serde::Deserialize;
+use serde::de::{DeserializeOwned, IgnoredAny};
 use tokio::sync::watch;
 
-use self::keys::Key;
-use super::{Grant, Prefixes, Role, Source, Token};
+pub(super) use self::claims::Rule;
+pub(crate) use self::claims::Verified;
+use self::keys::{Algorithm, Key, KeySet};
 use crate::config::JwtSettings;
 use crate::process::reload::{self, Reload};
 use crate::{epoch, text};
 
-/// The tolerated difference between the clocks of the issuer and this node, in seconds.
-const LEEWAY_S: u64 = 30;
-/// The longest subject, in bytes.
-const SUBJECT_BYTES_MAX: usize = 256;
 /// The number of tokens whose signature is not checked again. A check costs as much as a whole request.
 const VERIFIED_MAX: usize = 1_024;
 /// The longest sleep until an expiry, because the wall clock may jump.
 const SLEEP_MAX: Duration = Duration::from_secs(10);
 
-/// What a verified token depends on.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Validity {
-    /// The fingerprint of the key that signed it.
-    key: [u8; 32],
-    /// The expiry time including the leeway, in milliseconds since the Unix epoch.
-    until_ms: u64,
-}
-
-impl Validity {
-    fn holds(self, keys: &[Key]) -> bool {
-        epoch::now_ms() < self.until_ms && keys.iter().any(|key| key.fingerprint == self.key)
-    }
+/// The fields of a token's header that matter. Keys that it names or carries are never used.
+#[derive(Deserialize)]
+struct Header {
+    alg: String,
+    kid: Option<String>,
+    crit: Option<IgnoredAny>,
 }
 
 /// Verifies tokens with the current keys of a file.
 #[derive(Debug)]
 pub(crate) struct Jwt {
     settings: JwtSettings,
-    keys: watch::Sender<Arc<[Key]>>,
+    set: watch::Sender<Arc<KeySet>>,
     /// Verified tokens by the hash of their text.
-    verified: Cache<[u8; 32], Token>,
+    verified: Cache<[u8; 32], Arc<Verified>>,
 }
 
 impl Jwt {
     /// Loads the keys, and reloads them on change until the result is dropped. Must be called inside a tokio runtime.
     pub(crate) fn watch(settings: JwtSettings) -> Result<Arc<Self>, String> {
-        // It fails only if it is installed already.
-        let _ = keys::PROVIDER.install_default();
-        let jwt = Self { settings, keys: watch::Sender::default(), verified: Cache::new(VERIFIED_MAX) };
-        jwt.reload()?;
-        // Later, an empty set revokes all tokens.
-        if jwt.keys.borrow().is_empty() {
-            return Err(
-                jwt.invalid_file("it has no signature key for RS256, ES256 or EdDSA: add the issuer's public key")
-            );
+        let jwt = Self { settings, set: watch::Sender::default(), verified: Cache::new(VERIFIED_MAX) };
+        let set = jwt.parse(&jwt.read()?)?;
+        if set.keys.is_empty() {
+            let lack = "it has no signature key for RS256, ES256 or EdDSA: add the issuer's public key";
+            return Err(jwt.invalid_file(set.skipped.first().map_or(lack, String::as_str)));
         }
+        jwt.replace(set);
         let jwt = Arc::new(jwt);
         tokio::spawn(reload::follow(Arc::downgrade(&jwt)));
         Ok(jwt)
+    }
+
+    fn read(&self) -> Result<Vec<u8>, String> {
+        fs::read(&self.settings.keys_file).map_err(|error| self.invalid_file(&error.to_string()))
+    }
+
+    fn parse(&self, content: &[u8]) -> Result<KeySet, String> {
+        let text = text::decode(content).map_err(|error| error.to_string());
+        text.and_then(|text| keys::parse(&text)).map_err(|reason| self.invalid_file(&reason))
+    }
+
+    /// Returns true if the set has changed.
+    fn replace(&self, set: KeySet) -> bool {
+        if **self.set.borrow() == set {
+            return false;
+        }
+        for reason in &set.skipped {
+            tracing::warn!("skipping a key of {}: {reason}", self.settings.keys_file.display());
+        }
+        self.set.send_replace(set.into());
+        true
     }
 
     fn invalid_file(&self, reason: &str) -> String {
         format!("the JWT keys file {} cannot be used: {reason}", self.settings.keys_file.display())
     }
 
-    /// Returns the token for a text with this hash, or the reason for its rejection.
-    pub(super) fn verify(&self, text: &str, hash: [u8; 32]) -> Result<Token, String> {
-        let is_current = |token: &Token| matches!(token.source, Source::Jwt(validity) if self.is_valid(validity));
-        if let Some(token) = self.verified.get(&hash).filter(is_current) {
-            return Ok(token);
+    /// Returns the content of a token with this hash, or the reason for its rejection.
+    pub(super) fn verify(&self, text: &str, hash: [u8; 32]) -> Result<Arc<Verified>, String> {
+        if let Some(verified) = self.verified.get(&hash).filter(|verified| self.is_valid(verified)) {
+            return Ok(verified);
         }
         quorate_client::raw::check_token(text)?;
-        let (claims, key) = self.decode(text)?;
-        let token = Some(token_of(&claims, key)?).filter(is_current).ok_or(EXPIRED)?;
-        self.verified.insert(hash, token.clone());
-        Ok(token)
+        let verified = Arc::new(self.decode(text)?);
+        self.verified.insert(hash, verified.clone());
+        Ok(verified)
     }
 
-    /// Checks the signature and the registered claims. Returns all claims, and the fingerprint of the key.
-    fn decode(&self, text: &str) -> Result<(Map<String, Value>, [u8; 32]), String> {
-        let is_supported = |algorithm| matches!(algorithm, Algorithm::RS256 | Algorithm::ES256 | Algorithm::EdDSA);
-        let header = jsonwebtoken::decode_header(text).ok().filter(|header| is_supported(header.alg));
-        let header = header.ok_or("its header must be JSON, with the alg RS256, ES256 or EdDSA")?;
-        let mut validation = Validation::new(header.alg);
-        validation.set_issuer(&[&self.settings.issuer]);
-        validation.set_audience(&[&self.settings.audience]);
-        validation.set_required_spec_claims(&["iss", "aud", "exp", "sub"]);
-        (validation.leeway, validation.validate_nbf) = (LEEWAY_S, true);
-        let keys = self.keys.borrow().clone();
-        let has_id = |key: &Key| key.id.as_ref().zip(header.kid.as_ref()).is_none_or(|(id, wanted)| id == wanted);
-        for key in keys.iter().filter(|key| key.algorithm == header.alg && has_id(key)) {
-            match jsonwebtoken::decode(text, &key.public, &validation) {
-                Ok(data) => return Ok((data.claims, key.fingerprint)),
-                Err(error) if *error.kind() == ErrorKind::InvalidSignature => {}
-                Err(error) => return Err(describe(&error)),
-            }
+    /// Checks the signature, and only then reads the claims.
+    fn decode(&self, text: &str) -> Result<Verified, String> {
+        const MALFORMED: &str = "it is malformed";
+        const UNSUPPORTED: &str = "its header must be JSON, with the alg RS256, ES256 or EdDSA";
+        let (signed, signature) = text.rsplit_once('.').ok_or(MALFORMED)?;
+        let (header, claims) = signed.split_once('.').ok_or(MALFORMED)?;
+        let header: Header = decode_json(header).ok_or(UNSUPPORTED)?;
+        let algorithm = Algorithm::named(&header.alg).ok_or(UNSUPPORTED)?;
+        if header.crit.is_some() {
+            return Err("it has an unsupported crit header".into());
         }
-        Err("none of this node's keys has signed it; check --jwt-keys-file".into())
+        let signature = URL_SAFE_NO_PAD.decode(signature).map_err(|_| MALFORMED)?;
+        let set = self.set.borrow().clone();
+        let has_id = |key: &&Key| key.id.as_ref().zip(header.kid.as_ref()).is_none_or(|(id, wanted)| id == wanted);
+        let mut candidates = set.keys.iter().filter(has_id).map(|key| &key.public);
+        let key = candidates.find(|key| key.has_signed(algorithm, signed.as_bytes(), &signature));
+        let key = key.ok_or("none of this node's keys has signed it; check --jwt-keys-file")?;
+        Verified::new(decode_json(claims).ok_or(MALFORMED)?, key.clone(), &self.settings)
     }
 
-    pub(super) fn is_valid(&self, validity: Validity) -> bool {
-        validity.holds(&self.keys.borrow())
+    pub(super) fn is_valid(&self, verified: &Verified) -> bool {
+        is_valid(verified, &self.set.borrow())
     }
 
     /// Returns once a token has expired, or its key is removed.
-    pub(super) fn until_invalid(&self, validity: Validity) -> impl Future<Output = ()> + Send + use<> {
-        let mut keys = self.keys.subscribe();
+    pub(super) fn until_invalid(&self, verified: Arc<Verified>) -> impl Future<Output = ()> + Send + use<> {
+        let mut set = self.set.subscribe();
         async move {
-            while validity.holds(&keys.borrow_and_update()) {
-                let left = Duration::from_millis(validity.until_ms.saturating_sub(epoch::now_ms()));
+            while is_valid(&verified, &set.borrow_and_update()) {
+                let left = Duration::from_millis(verified.until_ms.saturating_sub(epoch::now_ms()));
                 // Without a sender the node has stopped.
-                if let Ok(Err(_)) = tokio::time::timeout(left.min(SLEEP_MAX), keys.changed()).await {
+                if let Ok(Err(_)) = tokio::time::timeout(left.min(SLEEP_MAX), set.changed()).await {
                     return;
                 }
             }
@@ -128,52 +135,25 @@ impl Jwt {
 
 impl Reload for Jwt {
     fn reload(&self) -> Result<Option<String>, String> {
-        let text = text::read(&self.settings.keys_file).map_err(|error| error.to_string());
-        let fresh = text.and_then(|text| keys::parse(&text)).map_err(|reason| self.invalid_file(&reason))?;
-        let identity = |key: &Key| (key.id.clone(), key.fingerprint);
-        if self.keys.borrow().iter().map(identity).eq(fresh.iter().map(identity)) {
-            return Ok(None);
+        let content = self.read().map_err(reload::unchanged)?;
+        match self.parse(&content) {
+            Ok(set) => {
+                let change = format!("reloaded the JWT keys file: {} keys", set.keys.len());
+                Ok(self.replace(set).then_some(change))
+            }
+            // The edit that has damaged the file may have removed a key.
+            Err(problem) => {
+                self.replace(KeySet::default());
+                Err(format!("{problem}; no JWT is accepted until it is corrected"))
+            }
         }
-        let change = format!("reloaded the JWT keys file: {} keys", fresh.len());
-        self.keys.send_replace(fresh.into());
-        Ok(Some(change))
     }
 }
 
-const EXPIRED: &str = "it has expired; get a new one";
-
-fn describe(error: &Error) -> String {
-    match error.kind() {
-        ErrorKind::ExpiredSignature => EXPIRED.into(),
-        ErrorKind::ImmatureSignature => "its nbf claim is in the future; check the clocks".into(),
-        ErrorKind::InvalidIssuer => "its iss claim differs from --jwt-issuer".into(),
-        ErrorKind::InvalidAudience => "its aud claim does not contain --jwt-audience".into(),
-        ErrorKind::MissingRequiredClaim(name) | ErrorKind::InvalidClaimFormat(name) => {
-            format!("it needs a valid {name} claim")
-        }
-        _ => "it is malformed, or has an unsupported crit header".into(),
-    }
+fn is_valid(verified: &Verified, set: &KeySet) -> bool {
+    epoch::now_ms() < verified.until_ms && set.keys.iter().any(|key| key.public == verified.key)
 }
 
-fn token_of(claims: &Map<String, Value>, key: [u8; 32]) -> Result<Token, String> {
-    let text = |name: &str| claims.get(name).and_then(Value::as_str);
-    text("iss").ok_or("its iss claim must be a string")?;
-    let name = text("sub").filter(|name| (1..=SUBJECT_BYTES_MAX).contains(&name.len()));
-    let name = name.ok_or_else(|| format!("its sub claim must have 1 to {SUBJECT_BYTES_MAX} bytes"))?;
-    let role = text("quorate_role").and_then(Role::named);
-    let role = role.ok_or("it needs the claim quorate_role, with read, write or admin")?;
-    let prefixes = claims.get("quorate_prefixes").map(prefixes_of).transpose()?;
-    if role == Role::Admin && prefixes.is_some() {
-        return Err("the admin role covers the whole cluster, and cannot have quorate_prefixes".into());
-    }
-    let expiry_s = claims.get("exp").and_then(Value::as_f64).unwrap_or(0.0);
-    let until_ms = ((expiry_s * 1_000.0) as u64).saturating_add(LEEWAY_S * 1_000);
-    Ok(Token { source: Source::Jwt(Validity { key, until_ms }), name: name.into(), grant: Grant { role, prefixes } })
-}
-
-fn prefixes_of(claim: &Value) -> Result<Prefixes, &'static str> {
-    let prefix = |item: &Value| item.as_str().filter(|text| !text.is_empty()).map(String::from);
-    let list = claim.as_array().filter(|list| !list.is_empty()).and_then(|list| list.iter().map(prefix).collect());
-    list.map(Prefixes)
-        .ok_or("its quorate_prefixes must list one or more key prefixes; omit the claim to allow all keys")
+fn decode_json<T: DeserializeOwned>(part: &str) -> Option<T> {
+    serde_json::from_slice(&URL_SAFE_NO_PAD.decode(part).ok()?).ok()
 }

@@ -3,6 +3,9 @@
 //!
 //! All nodes rank each other alike, and a node accepts its first member only while it knows of none that outranks it. A
 //! poll informs both sides, so of two nodes at most one does. Reports name further nodes, so the seed lists may differ.
+//! The entries of a discovery service are seeds like any other.
+
+mod plan;
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;
@@ -13,7 +16,9 @@ use core::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
+pub(super) use self::plan::Plan;
 use super::context::Context;
+use super::discovery::{Discovery, Listing, Lookups};
 use super::{Output, Start, rows};
 use crate::broadcast::{BroadcastMessage, Reply};
 use crate::id::{Address, ClusterId, NodeId};
@@ -29,8 +34,6 @@ const SEARCH_INTERVAL: Duration = Duration::from_millis(250);
 const WATCH_INTERVAL: Duration = Duration::from_secs(2);
 /// The time for which a node waits for all seeds before it chooses among those that have responded.
 const GRACE: Duration = Duration::from_millis(1_500);
-/// The time before a node bootstraps, in which a cluster that still counts on it makes contact.
-const BOOTSTRAP_DELAY: Duration = Duration::from_secs(3);
 /// The time for which a report is valid.
 const REPORT_TTL: Duration = Duration::from_secs(7);
 /// The number of highest-ranking nodes that a report names besides the seeds.
@@ -60,59 +63,110 @@ struct Report {
     nonce: u64,
     cluster: Option<ClusterId>,
     is_established: bool,
-    has_seeds: bool,
+    /// False if it would not leave the bootstrap to a node that has only seeds.
+    defers: bool,
     /// Further nodes to poll.
     others: Vec<Address>,
 }
 
 impl Report {
-    /// A node without seeds joins no one, so the others must join it.
+    /// A node without seeds joins no one, so the others must join it. One with [`Discovery`] has a stricter rule.
     const fn rank(&self) -> (bool, bool, bool, Reverse<&NodeId>) {
-        (self.is_established, self.cluster.is_some(), !self.has_seeds, Reverse(&self.node))
+        (self.is_established, self.cluster.is_some(), !self.defers, Reverse(&self.node))
     }
-}
-
-/// The next step of a node with nothing to lose.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum Plan {
-    Wait,
-    /// Try these nodes in turn.
-    Join(Vec<Address>),
-    /// No known node has a cluster, and this one ranks highest.
-    Bootstrap,
-    /// No better cluster is known. Silent seeds may still have one, because earlier releases ignore polls.
-    TrySilentSeeds,
 }
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct Seeds {
-    configured: Vec<Address>,
+    /// The seeds of the settings.
+    given: Vec<Address>,
+    lookups: Lookups,
+    /// The given seeds, followed by the listed ones.
+    all: Vec<Address>,
+    /// The time at which the last new seed was listed.
+    listed_at: Time,
+    /// True if the node has initial nodes or a discovery service.
+    has_discovery: bool,
+    /// True once this process has decided to bootstrap.
+    has_bootstrapped: bool,
     /// The last report of each node, by its advertised address.
     reports: BTreeMap<Address, (Time, Report)>,
     /// The time of the last response from each polled address.
     responded: BTreeMap<Address, Time>,
-    /// The time at which each seed last showed that it belongs to another cluster.
-    foreign: BTreeMap<Address, Time>,
+    /// The time at which each seed last showed that it belongs to another cluster, and its name if that cluster has the
+    /// name of this one.
+    foreign: BTreeMap<Address, (Time, Option<NodeId>)>,
     /// The seeds that have responded as members.
     members: BTreeMap<Address, NodeId>,
     /// The last time at which an established cluster contacted this node, which may be a member that has lost its disk.
     contacted_at: Option<Time>,
     first_poll_at: Option<Time>,
     poll_due: Option<Time>,
-    /// True if the runtime decides who bootstraps.
-    pub(super) is_bootstrap_external: bool,
 }
 
 impl Seeds {
     pub(super) fn new(start: &Start, has_cluster: bool, now: Time) -> Self {
-        let configured: Vec<Address> = start.seeds.iter().filter(|seed| **seed != start.address).cloned().collect();
+        let given: Vec<Address> = start.seeds.iter().filter(|seed| **seed != start.address).cloned().collect();
+        let has_discovery = match &start.discovery {
+            Discovery { service: Some(_), .. } => true,
+            Discovery { service: None, initial_nodes } => !initial_nodes.is_empty() && !given.is_empty(),
+        };
         // With one seed there is no choice, and a join request usually suffices.
-        let delay = if configured.len() == 1 && !has_cluster { SEARCH_INTERVAL } else { Duration::ZERO };
-        Self { poll_due: (!configured.is_empty()).then_some(now + delay), configured, ..Self::default() }
+        let delay = if given.len() == 1 && !has_cluster && !has_discovery { SEARCH_INTERVAL } else { Duration::ZERO };
+        Self {
+            poll_due: (has_discovery || !given.is_empty()).then_some(now + delay),
+            lookups: Lookups::new(start.discovery.service, now),
+            all: given.clone(),
+            given,
+            has_discovery,
+            ..Self::default()
+        }
     }
 
-    pub(super) fn configured(&self) -> &[Address] {
-        &self.configured
+    pub(super) fn given(&self) -> &[Address] {
+        &self.given
+    }
+
+    pub(super) const fn has_discovery(&self) -> bool {
+        self.has_discovery
+    }
+
+    /// Returns true while an empty cluster of this node alone counts for nothing. The node may have formed it before it
+    /// got its settings, as a package's first start does.
+    pub(super) const fn is_provisional(&self) -> bool {
+        self.has_discovery && !self.has_bootstrapped
+    }
+
+    pub(super) const fn note_bootstrap(&mut self) {
+        self.has_bootstrapped = true;
+    }
+
+    /// Returns true if a node with nothing to lose has a cluster that others may join.
+    fn offers_cluster(&self, context: &Context<impl Storage>) -> bool {
+        context.has_cluster() && !self.is_provisional()
+    }
+
+    /// Yields the listed addresses that may lead to other members. A join request would recruit any other empty node.
+    pub(super) fn listed_members(&self, membership: &Membership) -> impl Iterator<Item = &Address> {
+        let entries = self.lookups.others().iter();
+        let members = entries.filter(|entry| entry.node.as_ref().is_none_or(|node| membership.member(node).is_some()));
+        members.map(|entry| &entry.address)
+    }
+
+    pub(super) fn on_listing(&mut self, context: &Context<impl Storage>, is_established: bool, listing: Listing) {
+        self.lookups.on_listing(context, listing);
+        let listed = self.lookups.others().iter().map(|entry| &entry.address);
+        let new: BTreeSet<&Address> = listed.filter(|address| !self.given.contains(address)).collect();
+        let all: Vec<Address> = self.given.iter().chain(new).cloned().collect();
+        if all.iter().any(|address| !self.all.contains(address)) {
+            self.listed_at = context.now();
+            self.poll_due = Some(context.now());
+            if self.all.is_empty() && !is_established {
+                self.first_poll_at = None;
+            }
+        }
+        self.members.retain(|address, _| all.contains(address));
+        self.all = all;
     }
 
     pub(super) fn has_responded(&self, seed: &Address) -> bool {
@@ -123,34 +177,36 @@ impl Seeds {
     pub(super) fn is_awaiting_responses(&self, now: Time) -> bool {
         self.poll_due.is_some()
             && self.first_poll_at.is_none_or(|at| now.since(at) < GRACE)
-            && !self.have_all_responded()
+            && (self.lookups.is_pending() || !self.have_all_responded())
     }
 
     fn have_all_responded(&self) -> bool {
         self.targets().into_iter().all(|address| self.has_responded(address))
     }
 
-    /// Returns the seeds, and once they have all responded, the nodes that the reports name.
+    /// Returns the seeds, and once they have all responded, the nodes that the reports name. A listing may be partial, so
+    /// with discovery every node that has reported is polled too.
     fn targets(&self) -> BTreeSet<&Address> {
-        let all_seeds_responded = self.configured.iter().all(|seed| self.has_responded(seed));
+        let all_seeds_responded = self.all.iter().all(|seed| self.has_responded(seed));
         let reports = self.reports.values().filter(|_| all_seeds_responded);
         let named = reports.flat_map(|(_, report)| &report.others).take(limits::SEED_REPORTS_MAX);
-        self.configured.iter().chain(named).collect()
+        let reporting = self.reports.keys().filter(|_| self.has_discovery);
+        self.all.iter().chain(named).chain(reporting).collect()
     }
 
     fn own_report(&self, context: &Context<impl Storage>, status: LocalStatus, polled: Address) -> Report {
         let mut known: Vec<&Report> = self.reports.values().map(|(_, report)| report).collect();
         known.sort_by_key(|report| Reverse(report.rank()));
-        let others = known.into_iter().take(REPORT_PEERS_MAX).map(|report| &report.address).chain(&self.configured);
+        let others = known.into_iter().take(REPORT_PEERS_MAX).map(|report| &report.address).chain(&self.all);
         Report {
             is_response: false,
             polled,
             node: context.me().clone(),
             address: context.start.address.clone(),
             nonce: status.nonce,
-            cluster: context.cluster(),
+            cluster: context.cluster().filter(|_| status.is_established || self.offers_cluster(context)),
             is_established: status.is_established,
-            has_seeds: !self.configured.is_empty(),
+            defers: !self.given.is_empty() && !self.has_discovery,
             others: others.filter(|_| !status.is_established).take(limits::SEED_REPORTS_MAX).cloned().collect(),
         }
     }
@@ -163,14 +219,9 @@ impl Seeds {
         self.contacted_at.is_some_and(|at| now.since(at) < REPORT_TTL * 4)
     }
 
-    /// Returns true if this node takes no part in a bootstrap, and only sends join requests.
-    fn is_passive(&self, context: &Context<impl Storage>) -> bool {
-        !context.has_cluster() && self.is_bootstrap_external
-    }
-
     /// Returns true if this node may belong to a running cluster. It then ignores polls, so that no node bootstraps.
     fn blocks_bootstrap(&self, context: &Context<impl Storage>) -> bool {
-        !context.has_cluster() && self.is_contacted(context.now())
+        !self.offers_cluster(context) && self.is_contacted(context.now())
     }
 
     /// Polls if that is due. It has no timer of its own, because every node wakes several times a second.
@@ -181,14 +232,15 @@ impl Seeds {
         status: LocalStatus,
     ) {
         let now = context.now();
-        if self.is_passive(context) || self.poll_due.is_none_or(|due| due > now) {
+        self.lookups.on_time(context, status.is_established);
+        if self.poll_due.is_none_or(|due| due > now) {
             return;
         }
         let searched = now.since(*self.first_poll_at.get_or_insert(now));
         self.poll_due = Some(now + if status.is_established { WATCH_INTERVAL } else { backoff(searched) });
         self.reports.retain(|_, (at, _)| now.since(*at) < REPORT_TTL && !status.is_established);
         self.responded.retain(|_, at| now.since(*at) < REPORT_TTL);
-        self.foreign.retain(|_, at| now.since(*at) < REPORT_TTL);
+        self.foreign.retain(|_, (at, _)| now.since(*at) < REPORT_TTL);
         let is_live_member = |seed: &Address| {
             let mut live = membership.records().filter(|member| member.state != State::Dead);
             live.any(|member| member.address == *seed || self.members.get(seed) == Some(&member.node))
@@ -204,7 +256,7 @@ impl Seeds {
             self.note_contact(context.now());
         }
         let (now, is_own) = (context.now(), report.nonce == status.nonce);
-        if self.is_passive(context) || self.blocks_bootstrap(context) && !report.is_response && !is_own {
+        if !status.is_established && self.blocks_bootstrap(context) && !report.is_response && !is_own {
             return;
         }
         if !report.is_response && !is_own {
@@ -216,7 +268,7 @@ impl Seeds {
                 self.members.insert(report.polled.clone(), report.node.clone());
                 self.foreign.remove(&report.polled);
             } else if report.is_established && status.is_established {
-                self.note_foreign(now, &report.polled);
+                self.note_foreign(now, &report.polled, &report.node, true);
             }
         }
         // A cluster that merely names this node as a seed is not one that it should join.
@@ -234,15 +286,16 @@ impl Seeds {
             self.poll_due = self.poll_due.map(|due| due.min(now + SEARCH_INTERVAL));
         }
         report.is_response |= earlier.is_some_and(|(_, earlier)| earlier.is_response);
-        if self.reports.len() < limits::SEED_REPORTS_MAX + self.configured.len() * usize::from(report.is_response) {
+        if self.reports.len() < limits::SEED_REPORTS_MAX + self.all.len() * usize::from(report.is_response) {
             self.reports.insert(report.address.clone(), (now, report));
         }
     }
 
-    /// Records that the node at an address belongs to another cluster.
-    pub(super) fn note_foreign(&mut self, now: Time, address: &Address) {
-        if self.configured.contains(address) {
-            self.foreign.insert(address.clone(), now);
+    /// Records that the node at an address belongs to another cluster. A stale entry that leads there is no seed of it.
+    pub(super) fn note_foreign(&mut self, now: Time, address: &Address, node: &NodeId, is_namesake: bool) {
+        let mut entries = self.lookups.others().iter().filter(|entry| entry.address == *address);
+        if self.given.contains(address) || entries.any(|entry| entry.node.as_ref().is_none_or(|name| name == node)) {
+            self.foreign.insert(address.clone(), (now, is_namesake.then(|| node.clone())));
         }
     }
 
@@ -250,57 +303,21 @@ impl Seeds {
         self.foreign.keys()
     }
 
+    /// Returns the number of nodes behind the foreign seeds, which may spell one address in several ways. A cluster of
+    /// another name does not count: it is separate on purpose.
+    pub(super) fn foreign_nodes(&self) -> usize {
+        self.foreign.values().filter_map(|(_, node)| node.as_ref()).collect::<BTreeSet<_>>().len()
+    }
+
     pub(super) fn describe_foreign(&self) -> Option<String> {
         let seeds = self.foreign().map(Address::as_str).collect::<Vec<_>>().join(", ");
         (!seeds.is_empty()).then(|| {
             format!(
-                "another cluster runs at its seeds {seeds}. If they are wrong, correct --seed-nodes. If the two should be \
-                 one, back up one of them, restart its nodes with empty data directories, and restore the backup"
+                "another cluster runs at its seeds {seeds}. If they are wrong, correct --seed-nodes or \
+                 --discovery-service. If the two should be one, start one of them without these settings, back it up, \
+                 restart its nodes with empty data directories, and restore the backup"
             )
         })
-    }
-
-    /// Returns the established nodes, first those of the cluster with the most seeds, and then in the order of the
-    /// seeds.
-    fn established(&self) -> Vec<&Report> {
-        let all = || self.reports.values().map(|(_, report)| report).filter(|report| report.is_established);
-        let mut sorted: Vec<&Report> = all().collect();
-        sorted.sort_by_cached_key(|one| {
-            let position = self.configured.iter().position(|seed| *seed == one.polled).unwrap_or(usize::MAX);
-            (Reverse(all().filter(|other| other.cluster == one.cluster).count()), position)
-        });
-        sorted
-    }
-
-    /// `was_refused` is true once a node has rejected this one, so that other clusters are tried too.
-    pub(super) fn plan(&self, context: &Context<impl Storage>, was_refused: bool) -> Plan {
-        if self.is_passive(context) || self.configured.is_empty() {
-            return Plan::TrySilentSeeds;
-        }
-        let (now, established) = (context.now(), self.established());
-        if let Some(first) = established.first() {
-            let chosen = established.iter().filter(|report| was_refused || report.cluster == first.cluster);
-            let chosen: Vec<Address> = chosen.map(|report| report.address.clone()).collect();
-            let may_change = 2 * chosen.len() <= self.configured.len() && self.is_awaiting_responses(now);
-            return if may_change { Plan::Wait } else { Plan::Join(chosen) };
-        }
-        let has_waited = self.first_poll_at.is_some_and(|at| now.since(at) >= BOOTSTRAP_DELAY);
-        // While a seed is silent, a node that only polls this one must not draw it away from that seed's cluster.
-        let is_complete = self.have_all_responded();
-        let is_eligible =
-            |report: &&Report| is_complete || report.is_response || self.configured.contains(&report.address);
-        let best =
-            self.reports.values().map(|(_, report)| report).filter(is_eligible).max_by_key(|report| report.rank());
-        let own = (false, context.has_cluster(), false, Reverse(context.me()));
-        match best.filter(|best| best.rank() > own) {
-            None if self.configured.len() == 1 && !context.has_cluster() && !is_complete => Plan::TrySilentSeeds,
-            _ if self.is_awaiting_responses(context.now()) => Plan::Wait,
-            Some(best) if best.cluster.is_some() => Plan::Join(Vec::from([best.address.clone()])),
-            None if is_complete && has_waited && !context.has_cluster() && !self.blocks_bootstrap(context) => {
-                Plan::Bootstrap
-            }
-            _ => Plan::TrySilentSeeds,
-        }
     }
 }
 
