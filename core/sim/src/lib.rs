@@ -59,4 +59,5 @@ pub use world::bandwidth::Bandwidth;
 pub use world::disk::{Corruption, SimStore};
 pub use world::host::node_name;
 pub use world::raft_settings::RAFT_SETTINGS_SEEDS;
+pub use world::registry::REGISTRY_SEEDS;
 pub use world::slow_reads::SLOW_READ_SEEDS;

@@ -8,7 +8,6 @@ use alloc::vec::Vec;
 use bytes::Bytes;
 
 use super::discovery::{Discovery, Listing};
-use super::introductions::Invitee;
 use crate::broadcast::{BroadcastError, EventTimestamp, Notification, QueryId, QueryRequest, RefusedError};
 use crate::causality::ContextSecret;
 use crate::cluster_version::ClusterVersion;
@@ -222,6 +221,17 @@ pub enum LayoutRequest {
         /// The changes.
         changes: Vec<Change>,
     },
+}
+
+/// The node that was found at an address.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Invitee {
+    /// Its name.
+    pub node: NodeId,
+    /// The address, as the operator has spelled it.
+    pub address: Address,
+    /// Its cluster, if it has one.
+    pub cluster: Option<ClusterId>,
 }
 
 /// The reason why a node did not become a member. Neither cluster was changed.

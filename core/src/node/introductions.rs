@@ -5,8 +5,8 @@ use alloc::vec::Vec;
 use core::time::Duration;
 
 use super::context::Context;
-use super::{JoinError, Output};
-use crate::id::{Address, ClusterId, NodeId, Token};
+use super::{Invitee, JoinError, Output};
+use crate::id::{NodeId, Token};
 use crate::membership::Membership;
 use crate::message::NodeMessage;
 use crate::storage::Storage;
@@ -16,17 +16,6 @@ use crate::time::Time;
 const INTRODUCTION_TIMEOUT: Duration = Duration::from_secs(5);
 /// The maximum number of introductions in progress. Further ones are rejected.
 const INTRODUCTIONS_MAX: usize = 64;
-
-/// The node that was found at an address.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Invitee {
-    /// Its name.
-    pub node: NodeId,
-    /// The address, as the operator has spelled it.
-    pub address: Address,
-    /// Its cluster, if it has one.
-    pub cluster: Option<ClusterId>,
-}
 
 /// A node that an operator has introduced and that is not a member yet.
 #[derive(Clone, Debug)]

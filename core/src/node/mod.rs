@@ -6,7 +6,7 @@
 //! status                     read-only queries
 //! copies                     keeps a copy of the data directory from harming its cluster
 //! join, seeds, introductions joining a cluster, and letting others join
-//! discovery                  seeds from DNS or a registry
+//! discovery                  the settings and results of DNS or a registry, whose entries are seeds
 //! admission                  which members become owners, and in which region
 //! local_store, peer_stores   store identities, which expose stale copies and clones
 //! layouts, departure         the active layouts, rebalancing progress, and leaving
@@ -59,10 +59,9 @@ use self::departure::Departure;
 use self::group::GroupState;
 pub use self::interface::ToShard;
 pub use self::interface::{
-    BroadcastSendError, Input, JoinError, LayoutRequest, NodeEvent, Output, RoutingSnapshot, ShardEvent, Start,
+    BroadcastSendError, Input, Invitee, JoinError, LayoutRequest, NodeEvent, Output, RoutingSnapshot, ShardEvent, Start,
 };
 pub(crate) use self::interface::{FromShard, Identity};
-pub use self::introductions::Invitee;
 use self::join::Joining;
 use self::layout_requests::Wanted;
 use self::layouts::Layouts;

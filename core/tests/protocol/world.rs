@@ -7,8 +7,8 @@ use quorate_core::membership::State;
 use quorate_core::view::OutcomeView;
 use quorate_protocol::{node, repetitions};
 use quorate_sim::{
-    Action, ClientOperation, CrashEffect, Fault, Mode, RAFT_SETTINGS_SEEDS, SLOW_READ_SEEDS, Schedule, Setting, Tally,
-    World, fingerprint, node_name,
+    Action, ClientOperation, CrashEffect, Fault, Mode, RAFT_SETTINGS_SEEDS, REGISTRY_SEEDS, SLOW_READ_SEEDS, Schedule,
+    Setting, Tally, World, fingerprint, node_name,
 };
 
 use crate::support::{key, request_as, wait_within};
@@ -216,6 +216,13 @@ fn all_invariants_hold_under_any_faults() {
     assert!(written > 500 * seeds, "only {written} writes were acknowledged: the schedules test nothing");
     let kinds = tally.faults.len();
     assert!(kinds >= 18, "only {kinds} kinds of faults: {:?}", tally.faults);
+}
+
+#[test]
+fn all_invariants_hold_while_the_registry_is_late_empty_partial_or_denying() {
+    for mode in [Mode::Safety, Mode::Strong] {
+        swarm(mode, REGISTRY_SEEDS.start..REGISTRY_SEEDS.start + repetitions(2, 8));
+    }
 }
 
 #[test]

@@ -49,6 +49,8 @@ const SLOW_READ_SEEDS_FROM: u64 = 7_000_000_000_000;
 pub(super) const REGION_SEEDS_FROM: u64 = 8_000_000_000_000;
 /// The first seed with the change feed.
 const FEED_SEEDS_FROM: u64 = 9_000_000_000_000;
+/// The first seed with a registry.
+const REGISTRY_SEEDS_FROM: u64 = 10_000_000_000_000;
 /// Every seed that has failed, with its mode's flag.
 const FAILED_SEEDS: &str = "core/tests/failed-seeds.txt";
 /// The regression schedules.
@@ -101,7 +103,9 @@ impl Sweep {
             Command::new(binary).args(["sim", "--slow-links", &seeds]).status().context("cannot start quorate sim")?;
         ensure!(status.success(), "a transfer over slow links failed");
         let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
-        for first in [RAFT_SETTINGS_SEEDS_FROM, SLOW_READ_SEEDS_FROM, REGION_SEEDS_FROM, FEED_SEEDS_FROM] {
+        for first in
+            [RAFT_SETTINGS_SEEDS_FROM, SLOW_READ_SEEDS_FROM, REGION_SEEDS_FROM, FEED_SEEDS_FROM, REGISTRY_SEEDS_FROM]
+        {
             let first = format!("--seed={}", first + now.as_secs());
             run_modes(workspace, binary, Some(&first), |mode| self.arguments(mode.sweep / 5))?;
         }

@@ -57,7 +57,10 @@ impl World {
             Item::Strong(arrival) => self.reach(arrival.host, Item::Strong(arrival)),
             Item::StrongResponse(reply) => self.strong_reply_arrives(&reply),
             Item::StrongRetry(request, host) => _ = self.send_strong_request(host, StrongInFlight::clone(&request)),
-            Item::Durable { host, .. } | Item::Wake { host, .. } | Item::Evaluated { host, .. } => {
+            Item::Durable { host, .. }
+            | Item::Wake { host, .. }
+            | Item::Evaluated { host, .. }
+            | Item::LookedUp { host, .. } => {
                 self.reach(host, item);
             }
             Item::Late(item) => self.take(*item),
@@ -102,7 +105,10 @@ impl World {
             Item::Request(request) => request.host,
             Item::List(wanted) => wanted.host,
             Item::Strong(arrival) => arrival.host,
-            Item::Durable { host, .. } | Item::Wake { host, .. } | Item::Evaluated { host, .. } => *host,
+            Item::Durable { host, .. }
+            | Item::Wake { host, .. }
+            | Item::Evaluated { host, .. }
+            | Item::LookedUp { host, .. } => *host,
             _ => unreachable!("not an input of a process"),
         };
         if self.cluster.hosts[host].paused {
@@ -125,6 +131,11 @@ impl World {
             }
             Item::Evaluated { host, boot, result } if self.cluster.runs(host, boot) => {
                 let outputs = self.cluster.hosts[host].evaluated(self.cluster.now, Arc::unwrap_or_clone(result));
+                self.execute_outputs(host, outputs);
+            }
+            Item::LookedUp { host, boot } if self.cluster.runs(host, boot) => {
+                let Some(listing) = self.cluster.look_up(host) else { return };
+                let outputs = self.cluster.hosts[host].on_listing(self.cluster.now, listing);
                 self.execute_outputs(host, outputs);
             }
             Item::Wake { host, boot, part, at }

@@ -231,6 +231,7 @@ impl World {
             | Item::StrongRetry(..)
             | Item::Durable { .. }
             | Item::Evaluated { .. }
+            | Item::LookedUp { .. }
             | Item::Wake { .. }
             | Item::End { .. }
             | Item::Supervise { .. } => None,

@@ -8,6 +8,7 @@ use core::time::Duration;
 use quorate_core::cluster_version::ClusterVersion;
 use quorate_core::event::{EventKind, LossReason};
 use quorate_core::id::{Address, NodeId, Region};
+use quorate_core::node::discovery::Discovery;
 use quorate_core::strong::Strong;
 use quorate_core::time::Time;
 use quorate_core::view::ProcessState;
@@ -19,6 +20,8 @@ use crate::{Fault, Invariant, Schedule};
 
 /// The delay after which the supervisor restarts a failed process.
 const RESTART_AFTER: Duration = Duration::from_secs(1);
+/// The time that the registry takes to respond.
+const LOOKUP_TIME: Duration = Duration::from_millis(5);
 
 impl World {
     /// Ends the process of a node. A prefix of its unsynced batches may survive.
@@ -63,7 +66,11 @@ impl World {
         // The initial nodes join through the first.
         let others = others.take(if self.cluster.now == Time::ZERO { 1 } else { usize::MAX });
         let seeds: Vec<Address> = others.map(|(_, other)| address_of(&other.node)).collect();
-        let outputs = self.cluster.hosts[host].start(self.cluster.now, seeds);
+        let (seeds, discovery) = match self.cluster.discovery() {
+            Some(discovery) => (Vec::new(), discovery),
+            None => (seeds, Discovery::default()),
+        };
+        let outputs = self.cluster.hosts[host].start(self.cluster.now, seeds, discovery);
         self.execute_outputs(host, outputs);
         self.strong_checker.conditions.note_start(&self.cluster, &self.strong_checker.log);
     }
@@ -108,7 +115,7 @@ impl World {
     pub(super) fn add_apart(&mut self) {
         if self.cluster.hosts.len() < usize::from(Schedule::NODES_MAX) {
             let host = self.cluster.new_host(self.recording);
-            let outputs = self.cluster.hosts[host].start(self.cluster.now, Vec::new());
+            let outputs = self.cluster.hosts[host].start(self.cluster.now, Vec::new(), Discovery::default());
             self.strong_checker.members.note_apart(&self.cluster, host);
             self.execute_outputs(host, outputs);
         }
@@ -146,6 +153,7 @@ impl World {
                     let (result, delay) = self.cluster.hosts[host].evaluator.evaluate(self.cluster.now, *evaluation);
                     self.put(self.cluster.now + delay, Item::Evaluated { host, boot, result: Arc::new(result) });
                 }
+                HostOutput::LookUp => self.put(self.cluster.now + LOOKUP_TIME, Item::LookedUp { host, boot }),
                 HostOutput::Event(event) => self.note(host, *event),
                 HostOutput::Routed(rings) => {
                     if self.strong_checker.members.note_layout(&self.cluster, host, &rings) {

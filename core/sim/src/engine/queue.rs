@@ -46,6 +46,8 @@ pub(super) enum Item {
     Durable { host: HostIndex, boot: u64, part: Part, upto: Seq },
     /// An evaluation of programs completes.
     Evaluated { host: HostIndex, boot: u64, result: Arc<Evaluated> },
+    /// The registry responds.
+    LookedUp { host: HostIndex, boot: u64 },
     /// A timer of a state machine fires.
     Wake { host: HostIndex, boot: u64, part: Part, at: Time },
     /// A graceful shutdown completes.

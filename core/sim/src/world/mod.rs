@@ -8,6 +8,7 @@ mod evaluator;
 pub(super) mod host;
 mod network;
 pub(super) mod raft_settings;
+pub(super) mod registry;
 pub(super) mod slow_reads;
 
 pub(super) use self::cluster::Cluster;

@@ -5,6 +5,7 @@
 //! poll informs both sides, so of two nodes at most one does. Reports name further nodes, so the seed lists may differ.
 //! The entries of a discovery service are seeds like any other.
 
+mod lookups;
 mod plan;
 
 use alloc::collections::{BTreeMap, BTreeSet};
@@ -16,9 +17,10 @@ use core::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
+use self::lookups::Lookups;
 pub(super) use self::plan::Plan;
 use super::context::Context;
-use super::discovery::{Discovery, Listing, Lookups};
+use super::discovery::{Discovery, Listing};
 use super::{Output, Start, rows};
 use crate::broadcast::{BroadcastMessage, Reply};
 use crate::id::{Address, ClusterId, NodeId};

@@ -59,6 +59,8 @@ pub(crate) enum HostOutput {
     Routed(Arc<Rings>),
     /// A change of the replication or the regions was rejected.
     Rejected(Box<ChangeError>),
+    /// The node asks the registry.
+    LookUp,
     /// The node has left the cluster permanently.
     Left,
     /// The process hit a fatal error.
@@ -116,14 +118,14 @@ pub(super) fn from_node_output(
         node::Output::Wake { at } => HostOutput::Wake { part: CONTROL, at },
         node::Output::Event(event) => HostOutput::Event(Box::new(event)),
         node::Output::Failed(error) => HostOutput::Failed(error),
+        node::Output::LookUp => HostOutput::LookUp,
         node::Output::Left => HostOutput::Left,
         node::Output::LayoutChanged { token: REPLICATION_CHANGE, result: Err(error) } => {
             HostOutput::Rejected(error.into())
         }
-        // Not needed here: names are addresses, nodes have seeds, none is introduced, operators inspect the layout directly, and no
+        // Not needed here: names are addresses, no node is introduced, operators inspect the layout directly, and no
         // application uses user events or queries.
         node::Output::Address(_)
-        | node::Output::LookUp
         | node::Output::Introduced { .. }
         | node::Output::LayoutChanged { .. }
         | node::Output::Fired { .. }

@@ -24,6 +24,7 @@ use quorate_core::layout::{ChangeSet, Layout, LayoutId};
 use quorate_core::listing::{ListRequest, SortedRequest};
 use quorate_core::membership::Member;
 use quorate_core::message::{Envelope, Message};
+use quorate_core::node::discovery::{Discovery, Listing};
 use quorate_core::node::{self, Node};
 use quorate_core::planted::RegionBug;
 use quorate_core::raft::{Entry, Index, RaftSettings};
@@ -309,8 +310,13 @@ impl Host {
             && node::version_required_by_rows(self.disks[0].memory()) > self.installed_version()
     }
 
+    /// Delivers the registry's response.
+    pub(crate) fn on_listing(&mut self, now: Time, listing: Listing) -> Vec<HostOutput> {
+        self.run(now, ProcessInput::Node(node::Input::Listed(listing)))
+    }
+
     /// Starts a process on the disks as they are.
-    pub(crate) fn start(&mut self, now: Time, seeds: Vec<Address>) -> Vec<HostOutput> {
+    pub(crate) fn start(&mut self, now: Time, seeds: Vec<Address>, discovery: Discovery) -> Vec<HostOutput> {
         assert!(self.process.is_none(), "one process per host");
         self.boot += 1;
         self.config.speaks = self.installed_version();
@@ -322,14 +328,8 @@ impl Host {
         let mut disk = || disks.next().expect("a disk for every part");
         let address = address_of(&self.node);
         let wall = self.clock.read(now);
-        let start = node::Start {
-            node: self.node.clone(),
-            address,
-            config: self.config.clone(),
-            seeds,
-            discovery: node::discovery::Discovery::default(),
-            wall,
-        };
+        let start =
+            node::Start { node: self.node.clone(), address, config: self.config.clone(), seeds, discovery, wall };
         let node = Node::start(now, start, disk(), self.rng.fork()).expect("a readable disk with intact rows");
         let mut shards: Vec<_> = (0..SHARDS)
             .map(|index| {
