@@ -72,13 +72,13 @@ impl Membership {
 
     /// Contacts the dead members that directly precede this node by name. Each dead member has one such successor, so a
     /// healed partition is noticed within a probe interval, at a cost that does not grow with the cluster. Local health
-    /// does not slow this down: it is worst during a partition. A member that shut down gracefully announces its own
-    /// return.
+    /// does not slow this down: it is worst during a partition. A member that shut down gracefully is included,
+    /// because it may return with an empty disk, and then does not know its cluster.
     pub(super) fn contact_dead_predecessors(&mut self, now: Time, out: &mut Effects) {
         self.next_dead_contact = now + self.timing.probe_interval;
         let absent =
             self.members.predecessors().map(|entry| &entry.member).take_while(|member| !member.state.is_present());
-        let dead = absent.filter(|member| member.state == State::Dead && !member.stopped);
+        let dead = absent.filter(|member| member.state == State::Dead);
         let mut dead: Vec<NodeId> = dead.map(|member| member.node.clone()).collect();
         if dead.len() > PREDECESSORS_MAX {
             self.rng.shuffle(&mut dead);

@@ -49,6 +49,8 @@ pub(super) struct Joining {
     holds_data: bool,
     /// A node of another cluster that has treated this one as a member. It stays if that cluster becomes unreachable.
     claimed_by: Option<NodeId>,
+    /// The time until which this node, if it is empty and alone, waits for such a message before it accepts a member.
+    pub(super) listens_until: Time,
     pub(super) introductions: Introductions,
 }
 
@@ -70,6 +72,10 @@ impl Joining {
 
     pub(super) const fn has_seeds(&self) -> bool {
         !self.seeds.is_empty() || self.polls.has_discovery()
+    }
+
+    pub(super) fn last_rejection(&self) -> Option<&str> {
+        self.last_rejection.as_deref()
     }
 
     pub(super) const fn note_data(&mut self) {
@@ -106,14 +112,14 @@ impl Joining {
             return None;
         }
         let cluster = match &self.claimed_by {
-            Some(member) => format!("the cluster of {member} counts it as a member"),
+            Some(member) => format!("the cluster of {member} knows its name and address"),
             None if self.polls.is_contacted(now) => String::from("a running cluster contacts it"),
             None => return None,
         };
         Some(format!(
             "it is empty and alone, but {cluster}. If it has lost its disk, restart it with a node of that cluster in \
              --seed-nodes, or add it there with `quorate join`. To start a new cluster, give it an empty data \
-             directory and another --cluster name"
+             directory, and another --cluster name or --node-id"
         ))
     }
 
@@ -244,8 +250,9 @@ impl Joining {
         let Some(ours) = context.cluster() else { return false };
         if cluster.is_none_or(|theirs| theirs == ours) || !join.established {
             // A first member would turn a node that has lost its disk into a second cluster.
-            let is_claimed = self.claimed_by.is_some() && !self.is_established(membership);
-            return cluster == Some(ours) || !is_claimed && !self.is_undecided(context, membership);
+            let may_be_claimed = self.claimed_by.is_some() || context.now() < self.listens_until;
+            let may_be_lost = may_be_claimed && !self.is_established(membership);
+            return cluster == Some(ours) || !may_be_lost && !self.is_undecided(context, membership);
         }
         // The sender has something to lose, so this node joins the sender's cluster if it can.
         self.on_invite(context, membership, from, cluster, address);

@@ -171,6 +171,12 @@ impl<S: Storage> Node<S> {
         self.joining.note_data();
     }
 
+    /// Makes a node that [may be a lost member](Self::may_be_lost_member) accept no first member before `until`, by when
+    /// its cluster would have made contact. Call it before the first step.
+    pub const fn listen_until(&mut self, until: Time) {
+        self.joining.listens_until = until;
+    }
+
     /// Like a [step](Self::step) with [`LayoutRequest::Changes`], for changes that may include the replication and
     /// the regions. The response is [`Output::LayoutChanged`]. [`Self::explain`] says what is wrong with a region.
     pub fn change_layout(&mut self, now: Time, token: Token, base: Option<u64>, set: ChangeSet) -> Outputs<'_, Output> {

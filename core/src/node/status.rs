@@ -237,14 +237,10 @@ impl<S: Storage> Node<S> {
     }
 
     /// Yields the other members that the member key authenticates. A removed node still knows that key, so it counts
-    /// only while it hands off its data.
+    /// only until it has left or is dead.
     pub fn trusted_members(&self) -> impl Iterator<Item = &Member> {
         let newest = self.layouts.newest();
-        self.membership.peers().filter(|member| {
-            let was_owner = || self.layouts.history().active().any(|layout| layout.is_owner(&member.node));
-            let is_wanted = || newest.exclusion(&member.node).is_none() || was_owner();
-            newest.is_owner(&member.node) || member.state.is_present() && is_wanted()
-        })
+        self.membership.peers().filter(|member| newest.is_owner(&member.node) || member.state.is_present())
     }
 
     /// Returns true if the layout still names an earlier store of this node. It may serve, but cannot vote on layouts,
@@ -284,10 +280,8 @@ impl<S: Storage> Node<S> {
         let others = self.layouts.newest().owners().filter(|node| *node != self.id());
         let place = |node: &NodeId| Some(format!("{node} at {}", self.membership.member(node)?.member.address));
         let places: Vec<String> = others.filter_map(place).take(SHOWN_MAX).collect();
-        format!(
-            "it is waiting for other members to confirm its store identity ({}); if their addresses changed, start \
-             it with --seed-node",
-            places.join(", ")
-        )
+        let places = places.join(", ");
+        let advice = self.joining.last_rejection().unwrap_or("if their addresses changed, start it with --seed-node");
+        format!("it is waiting for other members to confirm its store identity ({places}); {advice}")
     }
 }

@@ -5,6 +5,9 @@ use std::{fs, io};
 
 pub use quorate_client::encoding::{plain, without_mark};
 
+/// The characters around a value in a message.
+const WORD_ENDS: [char; 4] = [' ', '\'', '"', '\n'];
+
 /// Bytes that cannot be decoded as text.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum NotTextError {
@@ -27,20 +30,24 @@ pub fn read(path: &Path) -> io::Result<String> {
     decode(&fs::read(path)?).map_err(|error| io::Error::new(io::ErrorKind::InvalidData, error))
 }
 
-/// Hides the user and the password of any address that a message quotes. They are not escaped in what people type, so
-/// they may reach to the last `@` of their line.
+/// Hides the user, the password and the query of any address that a message quotes.
 #[must_use]
 pub fn without_credentials(message: &str) -> String {
-    let hide = |line: &str| {
-        let (before, host) = line.rsplit_once('@')?;
-        let start = match before.find("://") {
-            Some(scheme_end) => scheme_end + "://".len(),
-            None => before.rfind([' ', '\'', '"', '=']).map_or(0, |at| at + 1),
-        };
-        let is_secret = before.contains("://") || before[start..].contains(':');
-        is_secret.then(|| format!("{}***@{host}", &before[..start]))
+    // People do not escape their passwords, so that of a URL may reach to the last `@` of its line.
+    let hide_in_line = |line: &str| {
+        let (scheme, rest) = line.split_once("://")?;
+        Some(format!("{scheme}://***@{}", rest.rsplit_once('@')?.1))
     };
-    message.split_inclusive('\n').map(|line| hide(line).unwrap_or_else(|| line.into())).collect()
+    let hide_in_word = |word: &str| match (word.split_once('?'), word.rsplit_once('@')) {
+        (Some((url, query)), _) if url.contains("://") => {
+            Some(format!("{url}?***{}", query.trim_start_matches(|letter| !WORD_ENDS.contains(&letter))))
+        }
+        (_, Some((user, host))) if user.contains(':') && !user.contains("://") => Some(format!("***@{host}")),
+        _ => None,
+    };
+    let lines: String =
+        message.split_inclusive('\n').map(|line| hide_in_line(line).unwrap_or_else(|| line.into())).collect();
+    lines.split_inclusive(WORD_ENDS).map(|word| hide_in_word(word).unwrap_or_else(|| word.into())).collect()
 }
 
 /// Returns true if two hexadecimal digits follow each percent sign.
@@ -87,6 +94,8 @@ pub(crate) mod tests {
             ("'load=http://ada:p@ss /word@host'", "'load=http://***@host'"),
             ("'etcd://a-token@host:2379/name'\nuser@host", "'etcd://***@host:2379/name'\nuser@host"),
             ("invalid value 'ada:s3cret@host:8080'", "invalid value '***@host:8080'"),
+            ("'ada:s3cret@a:1': \"ada:s3cret@a:1\"", "'***@a:1': \"***@a:1\""),
+            ("value 'consul://a:1/b?token=s3cret' for", "value 'consul://a:1/b?***' for"),
             ("error: /home/ada@example.org/tokens", "error: /home/ada@example.org/tokens"),
         ] {
             assert_eq!(without_credentials(message), expected);

@@ -61,6 +61,7 @@ pub(super) fn run(AuditCommand::Verify { files, hash }: &AuditCommand, out: &mut
             (before, unchained) = (Some(line?), unchained + 1);
         }
         // The first link of a chain covers the line before it.
+        unchained -= u64::from(before.is_some() && file.peek().is_some());
         chained.extend(file.peek().and_then(link_of).map(|link| (link, before.map(Ok).into_iter().chain(file))));
     }
     chained.sort_by_key(|(link, _)| link.number);
@@ -88,10 +89,13 @@ pub(super) fn run(AuditCommand::Verify { files, hash }: &AuditCommand, out: &mut
         report +=
             &format!("not checked against --hash: the lines after seq {anchored}, which anyone could have added\n");
     }
+    write!(out, "{report}").map_err(|error| error.to_string())?;
     if unchained > 0 {
-        report += &format!("not checked: {unchained} lines without a hash\n");
+        return Err(format!(
+            "{unchained} lines have no hash, so anyone could have written them: pass only chained files"
+        ));
     }
-    write!(out, "{report}").map_err(|error| error.to_string())
+    Ok(())
 }
 
 /// Returns the link that would follow the last line and the number of the last anchored line, or the first fault. Removes

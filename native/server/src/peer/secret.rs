@@ -8,6 +8,7 @@ use std::sync::{Arc, Mutex};
 use std::{fmt, fs, io};
 
 use hmac::{Hmac, KeyInit as _, Mac as _};
+use percent_encoding::percent_decode;
 use quorate_storage::locked;
 use sha2::Sha256;
 
@@ -19,8 +20,6 @@ use crate::text;
 const SECRET_BYTES_MIN: usize = 16;
 /// The maximum length of the file.
 const SECRET_BYTES_MAX: usize = 4_096;
-/// The beginnings of lines that anyone could guess: comments, and the frames of PEM and JSON.
-const PREDICTABLE: [&str; 3] = ["#", "-----", "\""];
 
 /// An error while loading the cluster secret.
 #[derive(Debug, thiserror::Error)]
@@ -124,24 +123,29 @@ impl Reload for Current {
     }
 }
 
-/// Reads the secrets of a file, without surrounding whitespace: its whole content, and each of its lines. The former
-/// serves a secret that is wrapped or binary.
+/// Reads the secrets of a file, without surrounding whitespace: those that it lists, and its whole content.
 fn read(path: &Path) -> Result<Vec<Key>, SecretError> {
     let content = fs::read(path).map_err(|source| SecretError::Unreadable { path: path.into(), source })?;
     let plain = text::plain(&content);
     let whole = plain.trim_ascii();
-    let is_predictable = |line: &[u8]| PREDICTABLE.iter().any(|start| line.starts_with(start.as_bytes()));
-    let lines = || whole.split(|byte| matches!(byte, b'\n' | b'\r')).map(<[u8]>::trim_ascii);
-    // A file of several lines must not consist of comments alone.
-    let bytes = match lines().count() {
-        1 => whole.len(),
-        _ => whole.len() - lines().filter(|line| line.starts_with(b"# ")).map(<[u8]>::len).sum::<usize>(),
-    };
-    if bytes < SECRET_BYTES_MIN || whole.len() > SECRET_BYTES_MAX {
-        return Err(SecretError::Length { path: path.into(), bytes });
+    if !(SECRET_BYTES_MIN..=SECRET_BYTES_MAX).contains(&whole.len()) {
+        return Err(SecretError::Length { path: path.into(), bytes: whole.len() });
     }
-    let listed = lines().filter(|line| line.len() >= SECRET_BYTES_MIN && !is_predictable(line) && *line != whole);
-    Ok([whole].into_iter().chain(listed).map(Key::new).collect())
+    let listed = listed(whole).into_iter().filter(|secret| secret != whole);
+    Ok(listed.map(|secret| Key::new(&secret)).chain([Key::new(whole)]).collect())
+}
+
+/// Returns the percent-encoded words of a list, which has one on each of several lines, and perhaps comments. Any other
+/// file lists none: a key in PEM or YAML has lines that anyone could guess.
+fn listed(content: &[u8]) -> Vec<Vec<u8>> {
+    let lines: Vec<&[u8]> = content.split(|byte| matches!(byte, b'\n' | b'\r')).map(<[u8]>::trim_ascii).collect();
+    let entries = || lines.iter().filter(|line| !line.is_empty() && !line.starts_with(b"#"));
+    let is_word = |line: &&[u8]| line.len() >= SECRET_BYTES_MIN && line.iter().all(u8::is_ascii_graphic);
+    if lines.len() == 1 || !entries().all(is_word) {
+        return Vec::new();
+    }
+    let decoded = entries().map(|word| percent_decode(word).collect::<Vec<u8>>());
+    decoded.filter(|secret| secret.len() >= SECRET_BYTES_MIN).collect()
 }
 
 impl PartialEq for Key {
@@ -208,10 +212,11 @@ mod tests {
         assert_eq!(format!("{secret:?}"), "Secret");
         for (content, is_accepted, expected) in [
             (format!("  {OLD}\n"), true, &[OLD][..]),
-            (format!("{COMMENT}\r\n{NEW}\r\n\r\n{OLD}\r\n"), true, &[OLD, NEW]),
-            (format!("short\n{NEW}"), true, &[NEW]),
-            (format!("{FRAME}\n{OLD}"), true, &[OLD]),
-            (format!("{COMMENT}\n{COMMENT}\nshort"), false, &[]),
+            (format!("{COMMENT}\r\n{}\r\n\r\n{OLD}\r\n", NEW.replace(' ', "%20")), true, &[OLD, NEW]),
+            (NEW.into(), true, &[NEW]),
+            (format!("short\n{OLD}"), true, &[]),
+            (format!("{FRAME}\n{OLD}"), true, &[]),
+            (format!("// a comment of another kind\n{OLD}"), true, &[]),
             (OLD.into(), true, &[OLD]),
             ("short".into(), false, &[]),
             (String::new(), false, &[]),

@@ -1,4 +1,4 @@
-//! Holds back the first requests of an empty node without seeds. It may be a member that has lost its disk, and would
+//! Holds back the first requests and the first member of an empty node without seeds. It may be a member that has lost its disk, and would
 //! grant a held lock again before a probe of its cluster arrives.
 
 use std::time::Duration;
@@ -20,9 +20,13 @@ pub(crate) struct FirstStart {
 }
 
 impl FirstStart {
-    pub(super) fn new(settings: &Settings, node: &Node<Store>, now: Time) -> Self {
+    pub(super) fn new(settings: &Settings, node: &mut Node<Store>, now: Time) -> Self {
         let must_wait = settings.gossip && node.may_be_lost_member();
-        Self { ends_at: now + CONTACT_TIME, ended: SetOnce::new_with((!must_wait).then_some(())) }
+        let ends_at = now + CONTACT_TIME;
+        if must_wait {
+            node.listen_until(ends_at);
+        }
+        Self { ends_at, ended: SetOnce::new_with((!must_wait).then_some(())) }
     }
 
     /// Ends the wait if that is due. Otherwise returns the time at which it is.

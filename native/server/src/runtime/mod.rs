@@ -176,7 +176,7 @@ impl Runtime {
         let clock = Clock::start();
         let mut rng = seeded_rng()?;
         let identity = peer_identity(settings, rng.u64());
-        let loaded = StateMachines::load(settings, &store, clock, rng)?;
+        let mut loaded = StateMachines::load(settings, &store, clock, rng)?;
         let (control, control_inputs) = mpsc::channel(QUEUE_MAX);
         let (shards, shard_inputs): (Vec<_>, Vec<_>) = (0..settings.shards).map(|_| mpsc::channel(QUEUE_MAX)).unzip();
         let (strong, strong_inputs) = mpsc::channel(QUEUE_MAX);
@@ -205,7 +205,7 @@ impl Runtime {
         pulses.extend(spawn("strong".into(), clock, store.clone(), machine, strong_inputs)?);
         let (left_sender, left) = shared::channel(false);
         let (events, _) = broadcast::channel(EVENTS_WAITING_MAX);
-        let first_start = Arc::new(FirstStart::new(settings, &loaded.node, clock.now()));
+        let first_start = Arc::new(FirstStart::new(settings, &mut loaded.node, clock.now()));
         let applications = Applications::new(settings, events.clone(), control.downgrade());
         let announcements = Announcements::new(shards.clone(), strong.clone());
         let machine = ControlMachine::new(

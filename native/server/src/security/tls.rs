@@ -17,7 +17,7 @@ use rustls::pki_types::pem::{self, PemObject as _};
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName, UnixTime};
 use rustls::server::WebPkiClientVerifier;
 use rustls::sign::CertifiedKey;
-use rustls::{DigitallySignedStruct, InconsistentKeys, ServerConfig, SignatureScheme};
+use rustls::{DigitallySignedStruct, InconsistentKeys, RootCertStore, ServerConfig, SignatureScheme};
 use tokio::io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader};
 use tokio::time::timeout;
 use tokio_rustls::{TlsAcceptor, TlsConnector};
@@ -26,6 +26,7 @@ use super::certificate::{Candidate, Check, Faults};
 use super::revocations::Revocations;
 use crate::config::{Origin, TlsFiles};
 use crate::process::reload::{self, Reload};
+use crate::text;
 
 /// The timeout of a TLS handshake.
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);
@@ -54,17 +55,30 @@ impl TlsFiles {
         self.authority.as_deref().map(|path| certificates(path, "a CA (--tls-ca)")).transpose()
     }
 
+    /// Returns the authorities before the first damage in their file, or `None` if that cannot be read.
+    fn intact_authorities(&self) -> Option<Vec<CertificateDer<'static>>> {
+        let content = fs::read(self.authority.as_ref()?).ok()?;
+        Some(CertificateDer::pem_slice_iter(&text::plain(&content)).map_while(Result::ok).collect())
+    }
+
     /// Verifies a certificate as a peer would.
     fn faults(&self, identity: &Identity, advertised: Option<&str>) -> Result<Faults, TlsError> {
+        self.authority.as_deref().map(authority).transpose()?;
         let discovery = self.service.as_deref();
         Ok(Candidate { chain: &identity.chain, authorities: self.authorities()?, advertised, discovery }.faults())
     }
 
     /// Builds the acceptor and, if a CA is configured, the connector for peers.
-    fn load(&self, identity: &Identity) -> Result<(TlsAcceptor, Option<TlsConnector>), TlsError> {
+    fn load(
+        &self,
+        identity: &Identity,
+        authorities: &[CertificateDer<'static>],
+    ) -> Result<(TlsAcceptor, Option<TlsConnector>), TlsError> {
         let provider = Arc::new(ring::default_provider());
         let Identity { chain, key } = identity;
-        let roots = self.authority.as_deref().map(authority).transpose()?;
+        let mut roots = RootCertStore::empty();
+        roots.add_parsable_certificates(authorities.iter().cloned());
+        let roots = (!roots.is_empty()).then(|| Arc::new(roots));
         let builder = ServerConfig::builder_with_provider(provider.clone()).with_safe_default_protocol_versions();
         let builder = builder.map_err(unfit)?;
         let builder = match &roots {
@@ -86,6 +100,11 @@ impl TlsFiles {
                 let verifier = Arc::new(NodeVerifier { verifier: verifier.map_err(unfit)?, service });
                 let config = client_builder(provider)?.dangerous().with_custom_certificate_verifier(verifier);
                 Some(connector(config.with_client_auth_cert(chain.clone(), key.clone_key()).map_err(unfit)?))
+            }
+            // The file has lost all its authorities, so no peer is trusted.
+            None if self.authority.is_some() => {
+                let config = client_builder(provider)?.with_root_certificates(RootCertStore::empty());
+                Some(connector(config.with_no_client_auth()))
             }
             None => None,
         };
@@ -196,8 +215,8 @@ impl Current {
 
     /// Uses an identity and the authorities in the file for new connections. Ends the open ones if one was removed.
     fn install(&self, identity: &Identity, trusted: &mut Vec<CertificateDer<'static>>) -> Result<(), TlsError> {
-        let authorities = self.files.authorities()?.unwrap_or_default();
-        let (acceptor, connector) = self.files.load(identity)?;
+        let authorities = self.files.intact_authorities().unwrap_or_else(|| trusted.clone());
+        let (acceptor, connector) = self.files.load(identity, &authorities)?;
         *self.acceptor.write().unwrap_or_else(PoisonError::into_inner) = acceptor;
         if let (Some(client), Some(connector)) = (&self.client, connector) {
             client.replace(connector);
@@ -225,15 +244,14 @@ impl Reload for Current {
                 known.faults = faults;
                 Ok(Some("reloaded the TLS files; new connections use them".into()))
             }
-            // A fault of this node's certificate must not keep a removed authority trusted.
-            Err(error)
-                if self.files.authorities().is_ok_and(|listed| listed.unwrap_or_default() != known.authorities) =>
-            {
-                self.install(&known.identity, &mut known.authorities).map_err(reload::unchanged)?;
-                known.contents.clear();
-                Err(reload::unchanged(error))
+            Err(error) => {
+                // No fault of any file may keep a removed authority trusted.
+                if self.files.intact_authorities().is_some_and(|listed| listed != known.authorities) {
+                    self.install(&known.identity, &mut known.authorities).map_err(reload::unchanged)?;
+                    known.contents.clear();
+                }
+                Err(format!("{error}; keeping the previous certificate and key"))
             }
-            Err(error) => Err(reload::unchanged(error)),
         }
     }
 }
@@ -289,13 +307,13 @@ impl Tls {
         let advertised = advertise.and_then(|address| Origin::of(true, address)).map(|origin| origin.host);
         let contents = files.contents();
         let identity = files.identity()?;
-        let (acceptor, connector) = files.load(&identity)?;
         let faults = files.faults(&identity, advertised.as_deref())?;
+        let authorities = files.authorities()?.unwrap_or_default();
+        let (acceptor, connector) = files.load(&identity, &authorities)?;
         if let Some(reason) = faults.values().next() {
             tracing::warn!("peers and clients may reject the certificate {}: {reason}", files.certificate.display());
         }
-        let loaded =
-            Mutex::new(Loaded { contents, identity, faults, authorities: files.authorities()?.unwrap_or_default() });
+        let loaded = Mutex::new(Loaded { contents, identity, faults, authorities });
         let client = connector.map(TlsClient::new);
         let current = Current { files, advertised, loaded, acceptor: RwLock::new(acceptor), client, revocations };
         let current = Arc::new(current);

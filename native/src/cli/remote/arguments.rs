@@ -23,6 +23,7 @@ pub(crate) struct ClientArguments {
     #[arg(
         long,
         env = "QUORATE_ENDPOINT",
+        hide_env_values = true,
         value_name = "HOST:PORT",
         value_parser = parse_endpoints,
         default_value = "127.0.0.1:8080"

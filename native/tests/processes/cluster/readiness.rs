@@ -34,14 +34,17 @@ fn a_member_that_restarts_empty_and_without_seeds_serves_no_key_until_it_is_adde
     let lock = |node: &Node| node.request("PUT", KEY, &headers, br#"{"value":1}"#);
     assert_eq!(lock(&cluster.nodes[1]).status, 200);
     let node = &mut cluster.nodes[0];
-    node.kill();
+    node.terminate();
     fs::remove_dir_all(&node.directory).expect("removes");
     node.start(&[]);
     let node = &cluster.nodes[0];
+    let mut new = cluster.node("new", &[]);
+    new.start(&[node.address()]);
     wait_until("it listens", || node.try_get("/health").is_some());
     for response in [lock(node), node.read("key"), node.write("key", &json!(1)), node.get("/api/v1/keys")] {
         assert!(response.status == 503 && response.message().contains("--seed-nodes"), "{response:?}");
     }
+    assert_eq!(new.get("/ready").status, 503, "no new node turns it into a second cluster");
     cluster.nodes[1].cli(&["join", &node.address()]).expect("it is added");
     wait_until("it knows the lock", || lock(node).status == 412);
 }

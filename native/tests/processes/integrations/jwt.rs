@@ -184,6 +184,7 @@ fn lines_of_the_tokens_file_give_rights_to_the_tokens_of_providers_until_they_ar
     };
     let rules = "admin jwt resource_access.quorate.roles=operator
         read jwt roles=Store.Read
+        read jwt scp=Store.Read
         write jwt roles=Shop.Write prefix=shop:
         write jwt roles=Cart%20Write prefix=cart:
         write jwt sub=system:serviceaccount:shop:api prefix=shop:
@@ -196,6 +197,7 @@ fn lines_of_the_tokens_file_give_rights_to_the_tokens_of_providers_until_they_ar
         (kubernetes("shop"), json!(["write", ["shop:"]])),
         (kubernetes("reports"), json!(["read", null])),
         (kubernetes("other"), json!([null, null])),
+        (json!({ "scp": "User.Read Store.Read" }), json!(["read", null])),
     ]
     .into_iter()
     .unzip();

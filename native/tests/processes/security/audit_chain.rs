@@ -45,10 +45,9 @@ fn the_chain_continues_across_rotations_restarts_and_crashes() {
     write(&node, 2);
     node.terminate();
     let (code, report) = verify(&root, &["audit", "audit.2", "audit.3", "audit.4"]);
-    assert!(
-        code == 0 && report.contains("15 lines are intact") && report.contains("3 lines without a hash"),
-        "{report}"
-    );
+    assert!(code == 1 && report.contains("2 lines have no hash"), "{report}");
+    let (code, report) = verify(&root, &["audit", "audit.2", "audit.3"]);
+    assert!(code == 0 && report.contains("15 lines are intact"), "{report}");
     let (code, report) = verify(&root, &["audit"]);
     assert!(code == 0 && report.contains("not checked: the lines before seq 11"), "{report}");
     let (code, report) = verify(&root, &["audit.3", "audit"]);

@@ -177,7 +177,7 @@ fn no_credential_disables_another() {
 
 #[test]
 fn a_running_member_is_cut_off_once_the_others_no_longer_list_its_secret_or_its_ca() {
-    for credentials in [&[Secret], &[Tls]] {
+    for (credentials, is_emptied) in [(&[Secret], false), (&[Tls], false), (&[Secret], true), (&[Tls], true)] {
         let directory = tempfile::tempdir().expect("a directory");
         let root = directory.path();
         let [first, second] = ["first", "second"].map(|name| Files::generate(root, name));
@@ -185,7 +185,12 @@ fn a_running_member_is_cut_off_once_the_others_no_longer_list_its_secret_or_its_
         let seeds = [nodes[0].node.address()];
         nodes.iter_mut().for_each(|one| one.node.start(&seeds));
         nodes.iter().for_each(|one| one.wait_alive(3));
-        nodes[..2].iter().for_each(|one| one.files.take(credentials[0], &second));
+        if is_emptied {
+            let flag = credentials[0].flags().last().expect("it has a file");
+            fs::write(nodes[2].node.flag(flag), "").expect("truncates");
+        } else {
+            nodes[..2].iter().for_each(|one| one.files.take(credentials[0], &second));
+        }
         nodes[..2].iter().for_each(|one| one.wait_alive(2));
     }
 }

@@ -259,7 +259,7 @@ fn certificates_are_renewed_while_the_nodes_run() {
     let mut nodes = start_pair(root.path(), &own);
 
     fs::write(&own.certificate, "no certificate").expect("writes");
-    nodes[0].wait_log("keeping the previous configuration");
+    nodes[0].wait_log("keeping the previous certificate");
     wait_alive(&nodes[0], &old_authority, 2);
 
     for (from, to) in

@@ -83,7 +83,7 @@ fn the_secret_is_rotated_while_the_cluster_serves() {
         cluster.restart(index);
         assert_eq!(cluster.nodes[index].write("key", &json!(index)).status, 200);
     };
-    for secrets in ["one secret of many\nanother one of many", "another one of many"] {
+    for secrets in ["one%20secret%20of%20many\nanother-one-of-many", "another-one-of-many"] {
         for index in 0..3 {
             change(&cluster.nodes[index], secrets);
             restart(&mut cluster, (index + 1) % 3);

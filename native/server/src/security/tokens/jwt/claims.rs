@@ -26,6 +26,21 @@ pub(in crate::security::tokens) struct Rule {
     pub(in crate::security::tokens) grant: Grant,
 }
 
+impl Rule {
+    fn matches(&self, claims: &Claims) -> bool {
+        match find(claims, &self.claim) {
+            // RFC 8693, 4.2, and Entra ID's name for it.
+            Some(Value::String(scopes)) if ["scope", "scp"].contains(&self.claim.as_str()) => {
+                scopes.split(' ').any(|scope| scope == self.value)
+            }
+            Some(claim @ (Value::Bool(_) | Value::Number(_))) => {
+                self.value.parse().is_ok_and(|own: Value| own == *claim)
+            }
+            claim => texts(claim).any(|text| text == self.value),
+        }
+    }
+}
+
 /// A JWT of the right issuer and audience.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) struct Verified {
@@ -64,8 +79,8 @@ impl Verified {
 
     /// Returns the token with the highest role that it is granted, and all prefixes that come with that role.
     pub(in crate::security::tokens) fn token(self: &Arc<Self>, rules: &[Rule]) -> Result<Token, String> {
-        let matches = |rule: &&Rule| texts(find(&self.claims, &rule.claim)).any(|text| text == rule.value);
-        let grants = rules.iter().filter(matches).map(|rule| &rule.grant).chain(&self.own_grant);
+        let grants =
+            rules.iter().filter(|rule| rule.matches(&self.claims)).map(|rule| &rule.grant).chain(&self.own_grant);
         let grant = grants.cloned().reduce(wider).ok_or_else(|| {
             format!(
                 "it has no rights: add a line such as `write jwt sub={}` to the tokens file, or the claim quorate_role \
