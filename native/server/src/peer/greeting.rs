@@ -27,7 +27,7 @@ pub(super) enum GreetingError {
     NoHello,
     #[error(transparent)]
     Handshake(#[from] HandshakeError),
-    /// The peer is told this reason.
+    /// The peer receives this reason.
     #[error("{0}")]
     Refused(String),
 }

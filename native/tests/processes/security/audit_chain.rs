@@ -88,7 +88,7 @@ fn the_first_changed_missing_or_reordered_line_is_named() {
         assert!(code == 1 && report.contains(expected), "{expected}: {report}");
     }
 
-    // Whoever can write the file can claim the kept hash as a predecessor, or continue the chain.
+    // A user with write access can claim the kept hash as a predecessor, or continue the chain.
     let forged = lines[0].replacen(&"0".repeat(64), &last, 1);
     write_file(&root, "copy", &forged);
     let (code, report) = verify(&root, &["copy", "--hash", &last]);

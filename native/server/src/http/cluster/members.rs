@@ -160,7 +160,7 @@ async fn replace(app: &App, old: NodeId, new: Option<NodeId>, address: Option<St
     Ok(response::json(&MemberChangeResponse { new_node_id, layout_version, ..changed("replace", old) }))
 }
 
-/// Fails unless a node is an owner, so that its replacement does not join in vain.
+/// Fails unless a node is an owner, so that no replacement joins for a request that fails.
 async fn check_owner(app: &App, old: NodeId) -> Result<(), ApiError> {
     let check = move |node: &Node<Store>| match node.rings().layout().is_owner(&old) {
         true => Ok(()),
