@@ -30,6 +30,8 @@ use crate::time::{Time, WallTime};
 const PAUSE: Duration = Duration::from_millis(1);
 /// The retry delay for a page that could not be swept.
 const SWEEP_RETRY: Duration = Duration::from_secs(1);
+/// The time within which the messages of one announcement arrive, in any order.
+const ANNOUNCEMENT_TIME: Duration = Duration::from_secs(5);
 
 /// The tombstone garbage collection job.
 #[derive(Clone, Debug)]
@@ -41,6 +43,8 @@ pub(super) struct Tombstones {
     cursors: SortedMap<Slice, Vec<u8>>,
     /// Slices with tombstones below their watermark.
     sweeps: SortedMap<Slice, Sweep>,
+    /// The latest horizon of each slice's current announcement, and when it arrived.
+    announced: SortedMap<Slice, (WallTime, Time)>,
     /// The earliest time at which another page of any slice may be swept.
     page_due: Time,
     /// The age limit of a scan that waits for rows. With a later one it would need others.
@@ -112,6 +116,17 @@ impl Tombstones {
             }
         }
         Ok((upto, horizon))
+    }
+
+    /// Returns the latest horizon that was announced just now. It may overtake the watermark that frees its keys.
+    fn note_announced(&mut self, slice: Slice, horizon: WallTime, now: Time) -> WallTime {
+        match self.announced.get(&slice) {
+            Some(&(earlier, at)) if earlier > horizon && now.since(at) < ANNOUNCEMENT_TIME => earlier,
+            _ => {
+                self.announced.insert(slice, (horizon, now));
+                horizon
+            }
+        }
     }
 
     /// Restarts the sweep of a slice. A horizon that is ahead of the local clock is swept only once a member has
@@ -206,6 +221,7 @@ impl Job for Tombstones {
             turn: 0,
             cursors: SortedMap::new(),
             sweeps: SortedMap::new(),
+            announced: SortedMap::new(),
             page_due: now,
             loading: None,
         }
@@ -248,7 +264,8 @@ impl Job for Tombstones {
         context.adopt_watermark(slice, &watermark);
         context.adopt_horizon(slice, &watermark, horizon);
         // The sender may have received tombstones that a local crash prevented from being swept.
-        self.begin_sweep(context, slice, horizon);
+        let announced = self.note_announced(slice, horizon, context.effects.now);
+        self.begin_sweep(context, slice, announced);
         None
     }
 
