@@ -19,7 +19,7 @@ mod verify;
 mod write;
 
 use std::io::{self, BufRead, Write};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use quorate_core::limits;
 use serde_json::json;
@@ -35,6 +35,11 @@ use self::verify::Findings;
 use super::remote::arguments::ClientArguments;
 use super::remote::error::ClientError;
 use super::remote::output::print_json;
+
+/// The suffix of the incomplete backup with the most keys.
+const INCOMPLETE: &str = ".incomplete";
+/// The suffix of a later incomplete backup with fewer keys.
+const SMALLER: &str = ".incomplete.smaller";
 
 /// Runs `quorate backup`.
 pub(crate) async fn save(
@@ -54,7 +59,11 @@ pub(crate) async fn save(
     let (Tail { keys, strong_keys, missing }, is_stdout) = (tail, target.is_stdout);
     let is_foreign =
         missing.is_empty() && target.path().is_some_and(|older| is_larger_and_foreign(older, id, keys + strong_keys));
-    let suffix = if missing.is_empty() { is_foreign.then_some(".other-cluster") } else { Some(".incomplete") };
+    let suffix = if missing.is_empty() {
+        is_foreign.then_some(".other-cluster")
+    } else {
+        target.path().map(|path| incomplete_suffix(path, keys + strong_keys))
+    };
     let diverted = target.finish(suffix).map_err(unwritable)?;
     let file = diverted.as_deref().unwrap_or(path).display().to_string();
     let summary = format!("{} saved in {file}", amount(keys, strong_keys));
@@ -81,7 +90,26 @@ pub(crate) async fn save(
 fn is_larger_and_foreign(path: &Path, id: Option<String>, keys: u64) -> bool {
     let Ok(mut older) = open(path) else { return false };
     let is_foreign = older.head.cluster.take().zip(id).is_some_and(|(older, id)| older != id);
-    is_foreign && (0..=keys).all(|_| matches!(older.next(), Ok(Some(_))))
+    is_foreign && has_more_keys(older, keys)
+}
+
+/// Returns the suffix for an incomplete backup of `keys` keys. It must not replace a larger one, which may be the only
+/// recent copy of some keys.
+fn incomplete_suffix(path: &Path, keys: u64) -> &'static str {
+    match open(&with_suffix(path, INCOMPLETE)).map(|older| has_more_keys(older, keys)) {
+        Ok(true) => SMALLER,
+        Ok(false) | Err(_) => INCOMPLETE,
+    }
+}
+
+fn has_more_keys(mut backup: Reader<Box<dyn BufRead + Send>>, keys: u64) -> bool {
+    (0..=keys).all(|_| matches!(backup.next(), Ok(Some(_))))
+}
+
+fn with_suffix(path: &Path, suffix: &str) -> PathBuf {
+    let mut path = path.to_owned();
+    path.as_mut_os_string().push(suffix);
+    path
 }
 
 /// Runs `quorate backup --verify`.

@@ -2,7 +2,7 @@
 //! `.full`, and only then are older ones removed.
 
 use std::fs::{self, File, TryLockError};
-use std::io::{self, BufWriter, Write};
+use std::io::{self, BufWriter, ErrorKind, Write};
 use std::os::unix::fs::DirBuilderExt as _;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
@@ -13,7 +13,7 @@ use tokio::signal::unix::{SignalKind, signal};
 use tokio::time::{Instant, sleep, sleep_until};
 
 use super::save::{self, SaveError};
-use super::{amount, gap, open, target, warn};
+use super::{INCOMPLETE, SMALLER, amount, gap, incomplete_suffix, open, target, warn, with_suffix};
 use crate::cli::private_file;
 use crate::cli::remote::arguments::ClientArguments;
 use crate::cli::remote::error::ClientError;
@@ -25,15 +25,15 @@ const REPEAT_AFTER: Duration = Duration::from_mins(10);
 const LOCK: &str = ".quorate-lock";
 /// The backup in progress. After a crash, the next run overwrites it.
 const PARTIAL: &str = ".quorate-partial";
-/// The newest backup that lacks keys, until there is a complete one.
-const INCOMPLETE: &str = "quorate.incomplete";
+/// The name of incomplete backups, before their suffix. They stay until there is a complete one.
+const STEM: &str = "quorate";
 /// Metrics for the textfile collector of Prometheus's node exporter.
 const METRICS: &str = "quorate-backup.prom";
 
 /// The schedule of `quorate backup`.
 #[derive(Args, Clone, Copy, Debug)]
 pub(crate) struct Schedule {
-    /// Treat FILE as a directory, and write a backup to it now and at this interval, until SIGINT or SIGTERM
+    /// Treat FILE as a directory, and write a backup to it at this interval, until SIGINT or SIGTERM
     #[arg(long, value_name = "DURATION", conflicts_with = "verify", value_parser = parse_interval)]
     pub(crate) every: Option<Duration>,
     /// Number of backups that --every keeps
@@ -119,13 +119,37 @@ impl Job<'_> {
         let unwritable =
             |error| ClientError::Backup(format!("{} cannot be written: {error}", self.directory.display()));
         let (cluster, id) = (self.client.connect().await?, self.client.pin().text());
+        // Otherwise a few restarts would replace the whole history by copies of one moment.
+        if let Some(wait) = self.time_until_due(begun, id.as_deref()).map_err(unwritable)? {
+            warn(format!("quorate: the next backup is due in {} s", wait.as_secs()));
+            return Ok(wait);
+        }
         let file = private_file::create(&partial);
         let saved = save::save(&cluster, id.clone(), self.prefix, BufWriter::new(file.map_err(unwritable)?)).await;
-        let (file, tail) = saved.map_err(|error| match error {
-            SaveError::Cluster(error) => error.into(),
-            SaveError::Output(error) => unwritable(error),
-        })?;
-        let path = self.directory.join(if tail.missing.is_empty() { file_name(begun) } else { INCOMPLETE.into() });
+        let (file, tail) = match saved {
+            Ok(saved) => saved,
+            Err(SaveError::Cluster(error)) => return Err(error.into()),
+            Err(SaveError::Output(error)) => {
+                let incomplete = self.incomplete_backups(id.as_deref());
+                if incomplete.is_empty() || !matches!(error.kind(), ErrorKind::StorageFull | ErrorKind::QuotaExceeded) {
+                    return Err(unwritable(error));
+                }
+                // They make room only for a complete backup, so a scan must first show that the cluster has every key.
+                let scanned = save::save(&cluster, id.clone(), self.prefix, io::sink()).await;
+                if !scanned.is_ok_and(|(_, tail)| tail.missing.is_empty()) {
+                    return Err(unwritable(error));
+                }
+                incomplete.iter().try_for_each(fs::remove_file).map_err(unwritable)?;
+                warn("quorate: the incomplete backups were removed, to make room for a complete one".into());
+                return Ok(Duration::ZERO);
+            }
+        };
+        let path = if tail.missing.is_empty() {
+            self.directory.join(file_name(begun))
+        } else {
+            let stem = self.directory.join(STEM);
+            with_suffix(&stem, incomplete_suffix(&stem, tail.keys + tail.strong_keys))
+        };
         target::persist(file, &partial, &path).map_err(unwritable)?;
         let summary = format!("{} saved in {}", amount(tail.keys, tail.strong_keys), path.display());
         if !tail.missing.is_empty() {
@@ -165,14 +189,28 @@ impl Job<'_> {
         Ok(backups)
     }
 
-    /// Removes the oldest backups of the same cluster and prefix.
+    /// Returns true if a file is a backup of the same cluster and prefix.
+    fn is_own(&self, path: &Path, cluster: Option<&str>) -> bool {
+        open(path).is_ok_and(|file| file.head.cluster.as_deref() == cluster && file.head.prefix == self.prefix)
+    }
+
+    /// Returns the time until the newest own backup is one interval old, unless it already is.
+    fn time_until_due(&self, now: SystemTime, cluster: Option<&str>) -> io::Result<Option<Duration>> {
+        let newest = self.backups()?.into_iter().find(|(_, path)| self.is_own(path, cluster));
+        Ok(newest.and_then(|(time, _)| (time + self.every).duration_since(now).ok()))
+    }
+
+    fn incomplete_backups(&self, cluster: Option<&str>) -> Vec<PathBuf> {
+        let paths = [INCOMPLETE, SMALLER].map(|suffix| with_suffix(&self.directory.join(STEM), suffix));
+        paths.into_iter().filter(|path| self.is_own(path, cluster)).collect()
+    }
+
+    /// Removes the oldest own backups, and the incomplete ones.
     fn prune(&self, new: &Path, cluster: Option<&str>) -> io::Result<()> {
-        let is_own = |path: &PathBuf| {
-            open(path).is_ok_and(|file| file.head.cluster.as_deref() == cluster && file.head.prefix == self.prefix)
-        };
-        let older = self.backups()?.into_iter().map(|(_, path)| path).filter(|path| path != new && is_own(path));
-        let incomplete = Some(self.directory.join(INCOMPLETE)).filter(is_own);
-        older.skip(self.keep - 1).chain(incomplete).map(fs::remove_file).fold(Ok(()), Result::and)
+        let paths = self.backups()?.into_iter().map(|(_, path)| path);
+        let older = paths.filter(|path| path != new && self.is_own(path, cluster));
+        let obsolete = older.skip(self.keep - 1).chain(self.incomplete_backups(cluster));
+        obsolete.map(fs::remove_file).fold(Ok(()), Result::and)
     }
 
     fn write_metrics(&self, last_success: SystemTime) -> io::Result<()> {

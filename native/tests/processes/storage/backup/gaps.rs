@@ -15,7 +15,7 @@ use super::{backup, verify};
 use crate::support::{Cluster, TIMEOUT, eventually, into_result, quorate, run};
 
 /// Returns the eventual keys (`key`) or the strong keys (`strong`) in a backup file.
-fn keys_in(path: &Path, kind: &str) -> BTreeSet<String> {
+pub(super) fn keys_in(path: &Path, kind: &str) -> BTreeSet<String> {
     let key = |line: &str| Some(serde_json::from_str::<Value>(line).expect("JSON")[kind].as_str()?.to_owned());
     fs::read_to_string(path).expect("a file").lines().filter_map(key).collect()
 }

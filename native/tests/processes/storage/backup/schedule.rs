@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 use quorate_local::{Process, Signal};
 use serde_json::json;
 
+use super::gaps::keys_in;
 use super::verify;
 use crate::support::{Cluster, Node, TIMEOUT, outcome, quorate, wait_until};
 
@@ -88,4 +89,44 @@ fn an_incomplete_backup_removes_nothing_and_is_not_a_success() {
     );
     cluster.restart(1);
     wait_until("a complete one replaces both", || !kept[0].exists() && !directory.join("quorate.incomplete").exists());
+}
+
+#[test]
+fn a_restart_waits_until_the_next_backup_is_due() {
+    let root = tempfile::tempdir().expect("a directory");
+    let node = Node::started(root.path(), "a", &[]);
+    let directory = root.path().join("backups");
+    let mut after_each_start = Vec::new();
+    for start in ["first", "second"] {
+        let mut command = quorate(&["backup", "--every=24h", "--keep=1", "--endpoint", &node.address()]);
+        let log = root.path().join(start);
+        let process = Process::spawn_logged(command.arg(&directory), &log).expect("starts");
+        wait_until("it saves or waits", || {
+            fs::read_to_string(&log).is_ok_and(|text| text.contains("saved in") || text.contains("is due in"))
+        });
+        stop(process);
+        after_each_start.push(backups(&directory));
+    }
+    assert_eq!(after_each_start[0].len(), 1);
+    assert_eq!(after_each_start[0], after_each_start[1]);
+}
+
+#[test]
+fn an_incomplete_backup_does_not_replace_a_larger_one() {
+    let mut cluster = Cluster::start(3, &["--replication-factor", "1"]);
+    for number in 0..100 {
+        assert_eq!(cluster.nodes[0].write(&format!("key-{number}"), &json!(1)).status, 200);
+    }
+    let directory = cluster.nodes[0].directory.with_extension("backups");
+    let keys = |name: &str| keys_in(&directory.join(name), "key");
+    cluster.nodes[1].kill();
+    let (_process, count) = schedule(&cluster.nodes[0], &directory, "1");
+    wait_until("a run is incomplete", || count("the backup is incomplete") > 0);
+    let best = keys("quorate.incomplete");
+
+    cluster.nodes[2].kill();
+    let runs = count("the backup is incomplete");
+    wait_until("a run has begun and ended since", || count("the backup is incomplete") > runs + 1);
+    assert_eq!(keys("quorate.incomplete"), best);
+    assert!(keys("quorate.incomplete.smaller").len() < best.len());
 }
