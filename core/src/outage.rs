@@ -1,4 +1,4 @@
-//! The availability of the ring while owners are down: the ranges that a quorum of owners serves, those that need
+//! The availability of a region's ring while owners are down: the ranges that a quorum of owners serves, those that need
 //! fallback nodes, and those that are unavailable. It is computed locally from the layout, the quorums and the members
 //! that are down, and never affects request handling.
 
@@ -97,9 +97,10 @@ impl Outage {
         blocked: Option<&LayoutSnapshot>,
         is_down: impl Fn(&NodeId) -> bool,
     ) -> Self {
-        let owners = rings.layout().owners();
-        let live = owners.filter(|owner| !is_down(owner)).count();
-        if rings.is_all_settled() && live == rings.layout().len() {
+        // Requests stay within the region, and so do fallback nodes.
+        let owners = rings.ring().owners().iter().map(|owner| &owner.node);
+        let live: SortedSet<&NodeId> = owners.filter(|owner| !is_down(owner)).collect();
+        if rings.is_all_settled() && live.len() == rings.ring().owners().len() {
             return Self::default();
         }
         let classifier = Classifier { rings, replication, blocked, live, is_down: &is_down };
@@ -196,8 +197,8 @@ struct Classifier<'a, F> {
     replication: Option<Replication>,
     /// The owners' progress, if a pull is blocked.
     blocked: Option<&'a LayoutSnapshot>,
-    /// The number of live owners under the newest layout.
-    live: usize,
+    /// The region's live owners under the newest layout.
+    live: SortedSet<&'a NodeId>,
     is_down: &'a F,
 }
 
@@ -217,7 +218,7 @@ impl<F: Fn(&NodeId) -> bool> Classifier<'_, F> {
             let quorums = |active: &Active| self.replication.unwrap_or_else(|| active.replication());
             let under = writing.iter().map(|active| active.ring.preference_list(at).primaries());
             let live: SortedSet<&NodeId> = under.clone().flatten().filter(is_up).collect();
-            let fallbacks = self.live - live.iter().filter(|owner| rings.layout().is_owner(owner)).count();
+            let fallbacks = self.live.len() - live.iter().filter(|owner| self.live.contains(*owner)).count();
             let read = reading.ring.preference_list(at).primaries();
             let unsynced = read.iter().filter(is_up).filter(is_unsynced).count();
             reads = self.quorum(read, quorums(reading).r.get(), unsynced, |_| fallbacks);

@@ -449,6 +449,19 @@ tests:
         eval_time: 12m
         exp_samples: [{ labels: '{alertname="QuorateManySiblings"}', value: 1 }]
 
+  - name: a node's own warnings raise alerts until they end
+    interval: 1m
+    input_series:
+      - { series: 'quorate_warnings{instance="a", code="disk_full"}', values: "1x20 0x20" }
+      - { series: 'quorate_warnings{instance="a", code="redundancy_lost"}', values: "1x20 0x20" }
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 15m
+        exp_samples:
+          - { labels: '{alertname="QuorateDiskUnwritable"}', value: 1 }
+          - { labels: '{alertname="QuorateRedundancyLost"}', value: 1 }
+      - { expr: ALERTS, eval_time: 30m, exp_samples: [] }
+
   - name: hourly backups stop after the one at 1h
     interval: 2m
     input_series:

@@ -113,6 +113,24 @@ groups:
           description: "The node will soon reject writes. Add disk space, or move some of its keys to other nodes."
           manual: docs/operate.md#a-disk-is-full
 
+      - alert: QuorateDiskUnwritable
+        expr: quorate_warnings{code=~"disk_full|disk_hung"} > 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.instance }} stores no writes: {{ $labels.code }}"
+          description: "Run `quorate status` to see whether the other owners still accept them, and what to do."
+          manual: docs/monitoring.md#warnings
+
+      - alert: QuorateRedundancyLost
+        expr: max without (instance) (quorate_warnings{code="redundancy_lost"}) > 0
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "Each key has fewer replicas than the replication factor"
+          description: "Too few owners are left. Add nodes, or lower the replication factor with `quorate layout apply`."
+          manual: docs/monitoring.md#warnings
+
       - alert: QuorateDiskFilling
         expr: predict_linear(quorate_disk_free_bytes[6h], 24 * 3600) < 0 and quorate_disk_used_bytes > 0
         for: 1h

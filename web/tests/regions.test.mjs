@@ -44,6 +44,7 @@ test("the dashboard groups nodes by region, and shows the backlog for each", asy
   await remote.kill();
   await put(home, "cart", "milk");
   await cell('[data-region="us"]', "Pending keys", /^1$/).waitFor();
+  await cell('[data-region="default"]', "Lag", "unknown").waitFor();
   await page.route("**/api/v1/cluster/health", async (route) => {
     const json = await (await route.fetch()).json();
     json.regions[1].lag_ms = 120_000;

@@ -56,11 +56,17 @@ impl LayoutSnapshot {
         self.blockers_towards(&Regional::new(next.clone(), &self.cluster), &self.history.regions_changed_by(next))
     }
 
-    /// Returns the nodes that an unblocked rebalancing waits for: owners that are still pulling data, or else former
-    /// owners that have not confirmed that they reject reads under an older layout.
+    /// Returns the nodes that an unblocked rebalancing waits for: those that have not stored the newest layout, or
+    /// else owners that are still pulling data, or else former owners that have not confirmed that they reject reads under
+    /// an older layout.
     #[must_use]
     pub fn laggards(&self) -> Vec<NodeId> {
         let layout = self.history.layout();
+        // Such a node serves no pull, so the owners that wait for it are not to blame.
+        let unaware = self.unaware();
+        if !unaware.is_empty() {
+            return unaware.into_iter().cloned().collect();
+        }
         let mut nodes: SortedSet<&NodeId> = self.unsynced().collect();
         let rings = self.history.rings();
         if Slice::all().any(|slice| rings.has_leaving_region(slice)) {
@@ -127,6 +133,14 @@ impl LayoutSnapshot {
 
     fn is_up(&self, node: &NodeId) -> bool {
         !self.down.contains(node) && !self.left.contains(node)
+    }
+
+    /// Returns the owners in a rebalancing region that are up, but have not reported under the newest layout.
+    fn unaware(&self) -> SortedSet<&NodeId> {
+        let regions: SortedSet<RegionId> = self.history.rebalancing_regions().collect();
+        let is_involved = |node: &&NodeId| regions.contains(&self.history.layout().region_id_of(node));
+        let owners = self.history.roles_in_use().map(|(node, _)| node).filter(is_involved);
+        owners.filter(|node| self.is_up(node) && self.history.reported(node, |_| 1) == 0).collect()
     }
 
     /// Returns the owners that are up and have an unsynced slice.

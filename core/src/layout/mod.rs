@@ -60,8 +60,7 @@ pub use self::plan::{Move, Plan};
 pub use self::regions::RegionError;
 pub use self::regions::RegionId;
 pub(crate) use self::regions::Regions;
-pub(crate) use self::rings::Regional;
-pub use self::rings::{Active, Rings};
+pub use self::rings::{Active, Regional, Rings};
 pub(crate) use self::terms::{ReplicationTerms, Terms};
 use crate::cluster_version::ClusterVersion;
 use crate::config::{ClusterConfig, Placement, Replication, Strategies};
@@ -353,7 +352,13 @@ impl Layout {
 
     /// Returns `true` if the ring has, or once had, more than one owner. That then holds for every successor.
     pub(crate) fn has_had_peers(&self) -> bool {
-        self.roles.len() > 1 || !self.excluded.is_empty()
+        self.roles.len() > 1 || self.has_former_owners()
+    }
+
+    /// Returns `true` if an owner has ever been removed.
+    #[must_use]
+    pub fn has_former_owners(&self) -> bool {
+        !self.excluded.is_empty()
     }
 
     /// Yields the former owners that have an exclusion record.

@@ -1,16 +1,16 @@
 //! A dry run of a layout change: the data that it would move.
 
-use alloc::collections::BTreeMap;
+use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
 
 use serde::{Deserialize, Serialize};
 
 use super::rings::cuts;
-use super::{Active, Regional};
+use super::{Active, RegionId, Regional};
 use crate::hash::Slice;
 use crate::id::NodeId;
 
-/// The effect of a change on one node. Shares are in millionths of all replicas of all data.
+/// The effect of a change on one node. Shares are in millionths of all replicas in its region.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Move {
     /// Its share before the change.
@@ -51,22 +51,29 @@ impl Plan {
     /// Computes the movement from `before` to `after`, in one region.
     #[cfg(test)]
     pub(crate) fn new(before: &Active, after: &Active) -> Self {
-        Self::of(&[before], &[after])
+        Self { from: before.id.version, moves: Self::moves_in(Some(before), Some(after)) }
     }
 
-    /// Computes the movement from `before` to `after`, over all regions.
-    pub(crate) fn between(before: &Regional, after: &Regional) -> Self {
-        let [before, after] = [before, after].map(|layout| layout.rings().map(|(_, ring)| ring).collect::<Vec<_>>());
-        Self::of(&before, &after)
+    /// Computes the movement from `before` to `after`, in each region.
+    #[must_use]
+    pub fn between(before: &Regional, after: &Regional) -> Self {
+        let regions: BTreeSet<RegionId> = before.rings().chain(after.rings()).map(|(region, _)| region).collect();
+        let moves = regions.into_iter().flat_map(|region| {
+            let [before, after] =
+                [before, after].map(|it| it.rings().find(|(of, _)| *of == region).map(|(_, ring)| ring));
+            Self::moves_in(before, after)
+        });
+        Self { from: before.id.version, moves: moves.collect() }
     }
 
-    fn of(before: &[&Active], after: &[&Active]) -> Self {
+    /// Computes the moves in one region, which either layout may lack.
+    fn moves_in(before: Option<&Active>, after: Option<&Active>) -> BTreeMap<NodeId, Move> {
         let mut widths: BTreeMap<NodeId, Widths> = BTreeMap::new();
         let mut copies_before = 0_u128;
         let mut copies_after = 0_u128;
         for slice in Slice::all() {
             let mut first = slice.first();
-            for last in cuts(before.iter().chain(after).copied(), slice) {
+            for last in cuts(before.into_iter().chain(after), slice) {
                 let width = u128::from(last.0 - first.0) + 1;
                 let [old, new]: [Vec<&NodeId>; 2] = [before, after].map(|rings| {
                     rings.iter().flat_map(|active| active.ring.preference_list(last).primaries()).collect()
@@ -104,6 +111,6 @@ impl Plan {
             };
             (node, what)
         });
-        Self { from: before[0].id.version, moves: moves.collect() }
+        moves.collect()
     }
 }

@@ -295,7 +295,7 @@ impl Rings {
     }
 
     /// Returns the owners under the layouts that requests may still need.
-    pub(crate) fn owners_in_use(&self) -> BTreeSet<&NodeId> {
+    pub fn owners_in_use(&self) -> BTreeSet<&NodeId> {
         self.since(self.oldest).iter().flat_map(|active| active.ring.owners()).map(|owner| &owner.node).collect()
     }
 

@@ -4,8 +4,10 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
+use super::diagnosis::Diagnosis;
 use super::history::HistoryInterval;
 use super::layout::LayoutResponse;
+use super::node_state::NodeState;
 use super::regions::RegionHealth;
 use super::status::{
     AffectedKeys, ClusterSummary, CollectionStatus, HintCounts, ReplicationStatus, RequestCounts, SiblingReport,
@@ -18,8 +20,11 @@ use super::warning::NodeWarning;
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct ClusterHealthResponse {
-    /// `ok` if all members responded, are ready, agree, and warn of nothing but settings; otherwise `degraded`.
+    /// `ok` if the verdict is `healthy`, and all members are ready and agree; otherwise `degraded`.
     pub status: String,
+    /// What works, what is wrong, and what to do. Release 0.3.0 omits it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub diagnosis: Option<Diagnosis>,
     /// The node that queried the others.
     #[serde(rename = "asked_through")]
     pub queried_through: String,
@@ -67,11 +72,20 @@ pub struct MemberHealth {
     pub address: String,
     /// Its state, as the querying node sees it: `alive`, `suspected` or `dead`.
     pub status: String,
+    /// Its state, by the reports of all members. Release 0.3.0 omits it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub state: Option<NodeState>,
+    /// Its part in the Raft group, for people; absent if that is unknown.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub raft_role: Option<String>,
     /// How far it is behind.
     pub lag: MemberLag,
     /// The seconds for which the querying node has seen it in that state.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub status_for_s: Option<u64>,
+    /// True if it may have been down before the querying node started, and so for longer than `status_for_s`.
+    #[serde(default)]
+    pub status_began_earlier: bool,
     /// True if it shut down gracefully.
     #[serde(default)]
     pub stopped: bool,
@@ -157,4 +171,49 @@ pub struct Disagreement {
     pub about: String,
     /// Each reported value, with the members that report it.
     pub views: BTreeMap<String, Vec<String>>,
+}
+
+impl ClusterHealthResponse {
+    /// Returns true if a member reports that its disk is full or hung.
+    #[must_use]
+    pub fn cannot_store(&self, name: &str) -> bool {
+        let is_full = self.nodes.get(name).and_then(MemberHealth::storage).is_some_and(|storage| storage.full);
+        is_full || self.warnings.iter().any(|warning| warning.node_id == name && warning.code == NodeWarning::DISK_HUNG)
+    }
+
+    /// Takes out the dead members outside the newest layout, which a node lists until their keys have moved.
+    pub fn take_removed(&mut self) -> Vec<String> {
+        let owns_nothing = |name: &str| self.layout.owners.iter().all(|owner| owner.node_id != name);
+        let dead = self.nodes.iter().filter(|(_, member)| member.status == "dead");
+        let removed: Vec<String> = dead.map(|(name, _)| name.clone()).filter(|name| owns_nothing(name)).collect();
+        self.nodes.retain(|name, _| !removed.contains(name));
+        self.members = self.members.saturating_sub(removed.len());
+        removed
+    }
+}
+
+impl MemberHealth {
+    /// Returns its state, or what gossip alone shows of it if the querying node runs release 0.3.0.
+    #[must_use]
+    pub fn known_state(&self) -> NodeState {
+        self.state.unwrap_or(match self.status.as_str() {
+            "dead" if self.stopped => NodeState::Stopped,
+            "dead" => NodeState::Unreachable,
+            "suspected" => NodeState::Suspected,
+            _ => NodeState::Alive,
+        })
+    }
+
+    /// Returns its store, if it responded.
+    #[must_use]
+    pub fn storage(&self) -> Option<&StorageStatus> {
+        self.load.as_ref().map(|load| &load.storage)
+    }
+
+    /// Returns its release and commit: two builds may share a release number.
+    #[must_use]
+    pub fn build(&self) -> Option<String> {
+        let version = self.version.as_ref()?;
+        Some(self.commit.as_ref().map_or_else(|| version.clone(), |commit| format!("{version} ({commit})")))
+    }
 }

@@ -229,6 +229,9 @@ pub struct PlanResponse {
     /// The retention of the change feed after the changes, in seconds; absent if it stays the same.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub feed_retention_s: Option<u64>,
+    /// True if the keys of some region would have fewer replicas.
+    #[serde(default)]
+    pub reduces_replicas: bool,
     /// The guarantees that the changes weaken, and the full disks that would stall them.
     #[serde(default)]
     pub warnings: Vec<String>,
@@ -240,7 +243,7 @@ pub struct PlanResponse {
 pub struct PlanNode {
     /// Its id.
     pub node_id: String,
-    /// The share of the ring that it holds now, 0 to 100.
+    /// The share of its region's replicas that it holds now, 0 to 100.
     pub share_before_percent: f64,
     /// The share that it would hold afterwards.
     pub share_after_percent: f64,

@@ -9,6 +9,7 @@ mod batch;
 mod clock;
 mod copy;
 mod crdt;
+mod diagnosis;
 mod error;
 mod events;
 mod eventual;
@@ -35,6 +36,8 @@ mod ttl;
 mod upgrade;
 mod warning;
 mod whoami;
+#[doc(hidden)]
+pub mod wording;
 
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, PercentEncode, utf8_percent_encode};
 
@@ -42,6 +45,7 @@ pub use self::batch::*;
 pub use self::clock::*;
 pub use self::copy::*;
 pub use self::crdt::*;
+pub use self::diagnosis::*;
 pub use self::error::*;
 pub use self::events::*;
 pub use self::eventual::*;

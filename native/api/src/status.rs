@@ -6,6 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use super::feed::FeedStatus;
 use super::history::HistoryInterval;
+use super::layout::LayoutReplication;
 use super::raft::StrongMember;
 use super::regions::RegionStatus;
 use super::warning::NodeWarning;
@@ -110,6 +111,10 @@ pub struct ReplicationStatus {
     pub r: u8,
     /// The default write quorum.
     pub w: u8,
+    /// The numbers in effect in this node's region. They are lower if it has fewer owners than N. Release 0.3.0 omits
+    /// them.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub in_effect: Option<LayoutReplication>,
     /// True if the cluster has enough live owners for both quorums; `affected` covers individual keys.
     pub quorum_available: bool,
 }

@@ -9,8 +9,7 @@ use serde::{Deserialize, Serialize};
 pub struct NodeWarning {
     /// The node that reports it.
     pub node_id: String,
-    /// `foreign_seeds`, `duplicate_node`, `readmission_blocked`, `transfer_stalled`, `region_lagging`, `catching_up`,
-    /// `region_clock_skew` or `setting_not_applied`. Later releases may add codes.
+    /// Its kind, such as `disk_full` or `foreign_seeds`. Later releases may add codes.
     pub code: String,
     /// The cause and the remedy.
     pub message: String,
@@ -31,6 +30,18 @@ impl NodeWarning {
     pub const CATCHING_UP: &str = "catching_up";
     /// The clocks of another region are far from those of the node's region.
     pub const REGION_CLOCK_SKEW: &str = "region_clock_skew";
+    /// Owners are down, so that some eventual keys cannot be read or written through the node.
+    pub const KEYS_UNAVAILABLE: &str = "keys_unavailable";
+    /// Owners were removed, and each key has fewer replicas than it should.
+    pub const REDUNDANCY_LOST: &str = "redundancy_lost";
+    /// The node's disk has little free space.
+    pub const DISK_LOW: &str = "disk_low";
+    /// The node rejects writes for lack of space.
+    pub const DISK_FULL: &str = "disk_full";
+    /// A write to the node's disk does not return.
+    pub const DISK_HUNG: &str = "disk_hung";
+    /// The node's clock differs from those of its region.
+    pub const CLOCK_SKEW: &str = "clock_skew";
     /// The cluster's layout overrides one of the node's settings.
     pub const SETTING_NOT_APPLIED: &str = "setting_not_applied";
 
@@ -38,6 +49,12 @@ impl NodeWarning {
     #[must_use]
     pub fn new(node_id: &str, code: &str, message: String) -> Self {
         Self { node_id: node_id.into(), code: code.into(), message }
+    }
+
+    /// Returns true if the node fails requests because of it.
+    #[must_use]
+    pub fn is_failure(&self) -> bool {
+        [Self::DUPLICATE_NODE, Self::KEYS_UNAVAILABLE, Self::DISK_FULL, Self::DISK_HUNG].contains(&self.code.as_str())
     }
 
     /// Returns true if it makes the cluster's health `degraded`.

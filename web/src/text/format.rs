@@ -3,6 +3,7 @@
 use std::fmt::Display;
 use std::time::Duration;
 
+pub(crate) use quorate_api::wording::{bytes, list, roughly, sentence, short};
 use quorate_core::config::Replication;
 use quorate_core::event::OperationKind;
 use quorate_core::time::Time;
@@ -53,17 +54,6 @@ pub(crate) fn duration(duration: Duration) -> String {
         format!("{}.{} s", us / 1_000_000, us / 100_000 % 10)
     } else {
         format!("{} min {} s", us / 60_000_000, us / 1_000_000 % 60)
-    }
-}
-
-/// Formats a duration in whole units: `8 s`, `3 min`, `30 h`, `12 days`.
-#[must_use]
-pub(crate) fn roughly(duration: Duration) -> String {
-    match duration.as_secs() {
-        seconds @ ..120 => format!("{seconds} s"),
-        seconds @ ..7_200 => format!("{} min", seconds / 60),
-        seconds @ ..172_800 => format!("{} h", seconds / 3_600),
-        seconds => format!("{} days", seconds / 86_400),
     }
 }
 
@@ -130,33 +120,10 @@ pub(crate) const fn condition(condition: Condition) -> &'static str {
     }
 }
 
-/// Joins names: `A`, `A and B`, `A, B and C`.
-#[must_use]
-pub(crate) fn list<T: Display>(names: &[T]) -> String {
-    match names {
-        [] => "none".into(),
-        [one] => one.to_string(),
-        [first @ .., last] => {
-            let first: Vec<_> = first.iter().map(ToString::to_string).collect();
-            format!("{} and {last}", first.join(", "))
-        }
-    }
-}
-
 /// Formats a count with its noun: `1 node`, `5 nodes`.
 #[must_use]
 pub(crate) fn count<N: Display + PartialEq + From<u8>>(number: N, noun: &str) -> String {
     if number == N::from(1) { format!("1 {noun}") } else { format!("{number} {noun}s") }
-}
-
-/// Truncates text to at most `letters` characters.
-#[must_use]
-pub(crate) fn short(text: &str, letters: usize) -> String {
-    if text.chars().count() <= letters {
-        return text.into();
-    }
-    let kept: String = text.chars().take(letters.saturating_sub(1)).collect();
-    format!("{kept}…")
 }
 
 /// Abbreviates a name to two or three characters: its trailing number, or else its beginning.
@@ -168,23 +135,6 @@ pub(crate) fn badge(name: &str) -> &str {
     }
     let number = name.rsplit(|letter: char| !letter.is_ascii_digit()).next().unwrap_or_default();
     if (1..=3).contains(&number.len()) { number } else { name.get(..end(2)).unwrap_or(name) }
-}
-
-/// Formats bytes in a suitable unit: `812 B`, `3.1 MB`.
-#[must_use]
-pub(crate) fn bytes(count: u64) -> String {
-    let units = [(1_000_000_000_000, "TB"), (1_000_000_000, "GB"), (1_000_000, "MB"), (1_000, "kB")];
-    match units.into_iter().find(|(size, _)| count >= *size) {
-        Some((size, unit)) => format!("{}.{} {unit}", count / size, count % size * 10 / size),
-        None => format!("{count} B"),
-    }
-}
-
-/// Capitalises the first letter.
-#[must_use]
-pub(crate) fn sentence(text: &str) -> String {
-    let mut letters = text.chars();
-    letters.next().map(|first| first.to_uppercase().chain(letters).collect()).unwrap_or_default()
 }
 
 /// Returns the verb for a kind of operation.

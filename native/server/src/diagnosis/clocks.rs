@@ -1,7 +1,9 @@
-//! The clock skew between regions. No node rejects a request for it, since none can tell which region is right.
+//! The clock skew of this node, and that between regions. No node rejects a request for the latter, since none can tell
+//! which region is right.
 
 use std::collections::BTreeMap;
 
+use quorate_api::wording::duration;
 use quorate_core::id::Region;
 use quorate_core::shard::Shard;
 
@@ -9,6 +11,22 @@ use super::regions;
 use crate::runtime::{NoResponse, Runtime};
 
 const MINUTE_MS: u64 = 60_000;
+/// The skew from which a node warns of its own clock, as in the alert `QuorateClockOff`.
+const SKEW_MAX_MS: u64 = 10_000;
+
+/// Describes this node's skew from its region, if that is too great.
+pub(super) async fn describe_own(runtime: &Runtime) -> Result<Option<String>, NoResponse> {
+    let skews = runtime.shards(Shard::clock_skew_ms).await?.into_iter();
+    let skew = skews.max_by_key(|ms| ms.unsigned_abs()).filter(|ms| ms.unsigned_abs() > SKEW_MAX_MS);
+    Ok(skew.map(|ms| {
+        format!(
+            "its clock is {} {} its region's median. Beyond a minute, a node rejects writes with a TTL. Synchronise it \
+             with NTP",
+            duration(ms.unsigned_abs() / 1_000),
+            if ms > 0 { "ahead of" } else { "behind" },
+        )
+    }))
+}
 
 /// Returns the milliseconds by which each region is ahead of this node's. Each shard polls by itself, and the greatest
 /// skew counts.

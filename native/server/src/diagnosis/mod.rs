@@ -1,9 +1,12 @@
-//! The node's readiness, warnings and member list. The routes, the metrics, the log, systemd and the dashboard all
-//! take them from here, so they agree.
+//! The one diagnosis: the node's readiness and warnings, and in `cluster` the verdict on the reports of all members. The
+//! routes, the metrics, the log, systemd, the command line and the dashboard only present it, so they agree.
 
 pub(crate) mod clocks;
+pub(crate) mod cluster;
+mod disk;
 pub(crate) mod quorum;
 mod readmission;
+pub(crate) mod redundancy;
 pub(crate) mod regions;
 pub(crate) mod roster;
 mod settings;
@@ -60,6 +63,9 @@ pub(crate) async fn warnings(runtime: &Runtime, given: Arc<Options>) -> Result<V
     let stalled_for = transfer_stalled_for(runtime).await?;
     let lagging = regions::describe_lag(&regions::statuses(runtime).await?);
     let skewed = clocks::describe(&clocks::region_skews_ms(runtime).await?);
+    let clock = clocks::describe_own(runtime).await?;
+    let unavailable = quorum::describe_outage(runtime).await?;
+    let disk = disk::warning(runtime).map(|(code, message)| (code, Some(message)));
     let collect = move |node: &Node<Store>| {
         let faults = [
             (NodeWarning::DUPLICATE_NODE, node.duplicate_warning()),
@@ -69,9 +75,12 @@ pub(crate) async fn warnings(runtime: &Runtime, given: Arc<Options>) -> Result<V
             (NodeWarning::REGION_LAGGING, lagging),
             (NodeWarning::CATCHING_UP, node.catch_up_warning()),
             (NodeWarning::REGION_CLOCK_SKEW, skewed),
+            (NodeWarning::CLOCK_SKEW, clock),
+            (NodeWarning::REDUNDANCY_LOST, redundancy::describe_loss(node.rings())),
+            (NodeWarning::KEYS_UNAVAILABLE, unavailable),
         ];
         let settings = settings::not_applied(node, &given).map(|message| (NodeWarning::SETTING_NOT_APPLIED, message));
-        let all = faults.into_iter().chain(settings);
+        let all = disk.into_iter().chain(faults).chain(settings);
         all.filter_map(|(code, message)| Some(NodeWarning::new(node.id().as_str(), code, message?))).collect()
     };
     runtime.node(collect).await

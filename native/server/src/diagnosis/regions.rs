@@ -30,10 +30,9 @@ pub(crate) fn of_layout(node: &Node<Store>) -> Vec<RegionHealth> {
             name: name.to_string(),
             owners: owners.len(),
             alive: known.filter(|known| known.member.state == State::Alive).count(),
-            pending_keys: 0,
-            lag_ms: 0,
             home: name == layout.home_region(),
             nodes: members.filter(|it| is_in(node.region_of(it))).map(|it| it.node.to_string()).collect(),
+            ..RegionHealth::default()
         }
     };
     if layout.is_empty() { Vec::new() } else { layout.regions().into_iter().map(describe).collect() }

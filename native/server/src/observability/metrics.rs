@@ -151,6 +151,8 @@ pub(crate) struct LookedUp {
 #[derive(Debug)]
 pub(crate) struct DiagnosisGauges {
     pub(crate) ready: IntGauge,
+    pub(crate) warnings: IntGaugeVec,
+    pub(crate) replicas: IntGauge,
     pub(crate) foreign_seeds: IntGauge,
     pub(crate) transfer_stalled: IntGauge,
     pub(crate) key_index: Gauge,
@@ -492,6 +494,9 @@ impl DiagnosisGauges {
     fn new(names: &Registrar) -> Self {
         Self {
             ready: names.gauge("ready", "1 if the node serves requests and the next node may be stopped, else 0."),
+            warnings: names.gauges("warnings", "Warnings of this node, by code. Most codes are absent at 0.", "code"),
+            replicas: names
+                .gauge("replicas", "Replicas of each eventual key in this node's region: N, or its owners if fewer."),
             foreign_seeds: names.gauge("foreign_seeds", "Seeds of this node that belong to another cluster."),
             audit_buffered: names
                 .gauge("audit_lines_buffered", "Audit log lines held in memory because the file is unwritable."),

@@ -28,7 +28,8 @@ pub(super) async fn run(runtime: Arc<Runtime>, given: Arc<Options>) {
     let mut ready_for = Duration::ZERO;
     loop {
         if let Ok(reason) = diagnosis::not_ready(&runtime).await {
-            logged.update_readiness(reason);
+            let is_leaving = matches!(runtime.node(Node::slices_handed_over).await, Ok(Some(_)));
+            logged.update_readiness(reason, is_leaving);
         }
         if let Ok(warnings) = diagnosis::warnings(&runtime, given.clone()).await {
             logged.update_warnings(warnings);
@@ -46,21 +47,29 @@ pub(super) async fn run(runtime: Arc<Runtime>, given: Arc<Options>) {
 struct Logged {
     readiness: String,
     failed_checks: u64,
+    was_ready: bool,
     warnings: Vec<NodeWarning>,
     is_indexing: bool,
 }
 
 impl Logged {
-    fn update_readiness(&mut self, reason: Option<String>) {
+    fn update_readiness(&mut self, reason: Option<String>, is_leaving: bool) {
         self.failed_checks = if reason.is_some() { self.failed_checks + 1 } else { 0 };
-        let line = match reason {
+        self.was_ready |= reason.is_none();
+        let line = match &reason {
+            Some(reason) if self.was_ready => format!("no longer ready to serve: {reason}"),
             Some(reason) => format!("not ready to serve yet: {reason}"),
             None => "ready to serve".to_owned(),
         };
-        if self.failed_checks.is_multiple_of(CHECKS_PER_LINE) && self.readiness != line {
-            tracing::info!("{line}");
-            self.readiness = line;
+        if !self.failed_checks.is_multiple_of(CHECKS_PER_LINE) || self.readiness == line {
+            return;
         }
+        if reason.is_some() && self.was_ready && !is_leaving {
+            tracing::warn!("{line}");
+        } else {
+            tracing::info!("{line}");
+        }
+        self.readiness = line;
     }
 
     fn update_indexing(&mut self, is_indexing: bool) {
@@ -72,13 +81,22 @@ impl Logged {
     }
 
     fn update_warnings(&mut self, warnings: Vec<NodeWarning>) {
-        for warning in warnings.iter().filter(|warning| !self.warnings.contains(warning)) {
-            if warning.code == NodeWarning::DUPLICATE_NODE {
+        for warning in warnings.iter().filter(|warning| !self.warnings.iter().any(|logged| is_same(logged, warning))) {
+            if warning.is_failure() {
                 tracing::error!("{}", warning.message);
             } else {
                 tracing::warn!("{}", warning.message);
             }
         }
+        for ended in self.warnings.iter().filter(|logged| warnings.iter().all(|warning| warning.code != logged.code)) {
+            tracing::info!("the warning {} has ended", ended.code);
+        }
         self.warnings = warnings;
     }
+}
+
+/// Returns true if two warnings differ at most in their figures, which may change at every check.
+fn is_same(one: &NodeWarning, other: &NodeWarning) -> bool {
+    let words = |warning: &NodeWarning| warning.message.replace(|letter: char| letter.is_ascii_digit(), "");
+    one.code == other.code && words(one) == words(other)
 }

@@ -271,7 +271,7 @@ fn members_text(
 ) -> String {
     let row = |member: &GossipMember| {
         let GossipMember { node_id, address, status, stopped, incarnation, zone, last_seen, .. } = member.clone();
-        let state = health.and_then(|health| Some(health.state(health.nodes.get(&node_id)?)));
+        let state = health.and_then(|health| health.nodes.get(&node_id)?.state);
         let status = match state.filter(|state| state.has_failed()) {
             Some(state) => state.label().into(),
             None if stopped => NodeState::Stopped.label().into(),

@@ -1,6 +1,7 @@
 //! The commands that act on a running cluster. Each sends requests to the first responsive endpoint and prints the
 //! responses. All decisions are left to the nodes.
 
+mod alerts;
 pub(super) mod changes;
 mod command;
 mod crdts;

@@ -9,8 +9,8 @@ use clap::{Args, Subcommand};
 use hyper::Method;
 use quorate_api::{
     ErrorBody, JoinRequest, JoinResponse, LayoutChanges, LayoutForceRequest, LayoutOwner, LayoutProgress,
-    LayoutReplication, LayoutResponse, LayoutRisk, LayoutVersionResponse, LeaveResponse, PlanNode, PlanResponse,
-    PlanTransfer, ReplicationChange,
+    LayoutReplication, LayoutResponse, LayoutRisk, LayoutVersionResponse, LeaveResponse, LivenessResponse, PlanNode,
+    PlanResponse, PlanTransfer, ReplicationChange, encoded,
 };
 use quorate_client::transport::{Call, Response};
 use quorate_core::config::Strategy;
@@ -45,6 +45,9 @@ pub(crate) enum OwnershipCommand {
     },
     /// Decommission the node at the first endpoint: it hands off its data, leaves permanently and exits.
     Leave {
+        /// Do not ask for confirmation; required without a terminal if keys would have fewer replicas
+        #[arg(long, short)]
+        yes: bool,
         /// Connection options.
         #[command(flatten)]
         client: ClientArguments,
@@ -235,14 +238,8 @@ pub(super) async fn run(command: OwnershipCommand, out: &mut impl io::Write) -> 
                 format!("{node_id} at {address} is a member now\n")
             })
         }
-        OwnershipCommand::Leave { client } => {
-            // After a failover, the wrong node would leave.
-            let client = client.without_failover();
-            let response = send(post("/gossip/leave", &json!({})), &client).await?;
-            show(response, &client, out, |LeaveResponse { node_id, layout_version, .. }| {
-                format!("{node_id} is leaving with layout {layout_version}: it will hand off its data, then exit\n")
-            })
-        }
+        // After a failover, the wrong node would leave.
+        OwnershipCommand::Leave { yes, client } => leave(yes, &client.without_failover(), out).await,
         OwnershipCommand::Remove { node, change } => {
             apply(ChangeArguments { remove: vec![node], ..Default::default() }.request(None), &change, out).await
         }
@@ -251,6 +248,25 @@ pub(super) async fn run(command: OwnershipCommand, out: &mut impl io::Write) -> 
             apply(ChangeArguments { replace, ..Default::default() }.request(None), &change, out).await
         }
     }
+}
+
+/// Names the node that the endpoint leads to, shows what its removal weakens, and decommissions exactly that node.
+async fn leave(yes: bool, client: &ClientArguments, out: &mut impl io::Write) -> Result<(), ClientError> {
+    let LivenessResponse { node_id, .. } = parsed(&send(Call::get("/health"), client).await?)?;
+    let mut removal: LayoutChanges = LayoutChanges::default();
+    removal.remove = vec![node_id.clone()];
+    // Without a plan, the request itself says what is wrong, or resumes a handoff that was interrupted.
+    let plan = send(post("/api/v1/layout/plan", &removal), client).await.and_then(|plan| parsed(&plan));
+    let PlanResponse { warnings, reduces_replicas, .. } = plan.unwrap_or_default();
+    if !client.json {
+        warnings.iter().try_for_each(|warning| writeln!(out, "warning: {warning}"))?;
+    }
+    let is_routine = !reduces_replicas && !io::stdin().is_terminal();
+    confirm(yes || is_routine, out, &format!("Decommission {node_id}?"))?;
+    let response = send(post(&format!("/gossip/leave?node_id={}", encoded(&node_id)), &json!({})), client).await?;
+    show(response, client, out, |LeaveResponse { node_id, layout_version, .. }| {
+        format!("{node_id} is leaving with layout {layout_version}: it will hand off its data, then exit\n")
+    })
 }
 
 async fn run_layout(command: LayoutCommand, out: &mut impl io::Write) -> Result<(), ClientError> {
@@ -390,8 +406,7 @@ fn layout_text(layout: &LayoutResponse, client: &ClientArguments) -> String {
     let mut shown = table::render(&head[..head.len() - usize::from(!has_regions)], &rows);
     shown.extend(home_region.as_ref().filter(|_| has_regions).map(|home| format!("home region: {home}\n")));
     shown += &format!(
-        "layout {} (epoch {}, hash {}), level {}
-",
+        "layout {} (epoch {}, hash {}), cluster version {}\n",
         layout.version, layout.epoch, layout.hash, layout.level
     );
     let older = if layout.active_versions.len() > 1 { "; the quorums of older active versions apply too" } else { "" };
@@ -438,7 +453,7 @@ fn at_endpoint(command: &str, client: &ClientArguments) -> String {
     format!("{command} --endpoint {}", client.endpoints_text())
 }
 
-fn replication_text(LayoutReplication { n, r, w, .. }: LayoutReplication) -> String {
+pub(super) fn replication_text(LayoutReplication { n, r, w, .. }: LayoutReplication) -> String {
     format!("n={n} r={r} w={w}")
 }
 

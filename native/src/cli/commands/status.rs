@@ -1,22 +1,24 @@
-//! `quorate status`: the cluster's status as one node sees it. While owners are down, all members count the affected
-//! keys.
+//! `quorate status`: one node's status, and its diagnosis of the cluster.
 
 use std::collections::BTreeMap;
 use std::io;
 use std::time::Duration;
 
 use quorate_api::{
-    AffectedKeys, AffectedShare, ClusterHealthResponse, ClusterSummary, CollectionBlocker, FeedStatus, NodeState,
-    RebalancingStatus, RegionStatus, ReplicationStatus, StatusResponse, StrongKeysSummary,
+    AffectedKeys, AffectedShare, ClusterHealthResponse, ClusterSummary, FeedStatus, LayoutReplication, MemberHealth,
+    NodeState, RebalancingStatus, RegionStatus, ReplicationStatus, StatusResponse, StrongKeysSummary,
 };
 use quorate_client::transport::Call;
 use quorate_core::id::Region;
 
-use super::ownership::{retention_text, waiting_text};
+use super::alerts;
+use super::ownership::{replication_text, retention_text, waiting_text};
 use crate::cli::remote::arguments::ClientArguments;
 use crate::cli::remote::error::ClientError;
 use crate::cli::remote::output::{accepted, parsed, print_json};
 use crate::cli::remote::table;
+
+const MINORITY: &str = "this node reaches no majority: the others may be serving requests beyond a partition";
 
 /// Fetches the status, and writes it to `out`.
 pub(super) async fn run(client: &ClientArguments, out: &mut impl io::Write) -> Result<(), ClientError> {
@@ -25,13 +27,7 @@ pub(super) async fn run(client: &ClientArguments, out: &mut impl io::Write) -> R
         return print_json(&response.body, out);
     }
     let mut status: StatusResponse = parsed(&response)?;
-    let health = if status.affected.is_some() {
-        Some(health(client).await?)
-    } else if status.cluster.dead > 0 {
-        health(client).await.ok()
-    } else {
-        None
-    };
+    let health = if status.affected.is_some() { Some(health(client).await?) } else { health(client).await.ok() };
     status.affected = health.as_ref().and_then(|health| health.affected.clone());
     Ok(out.write_all(status_text(status, health.as_ref(), client).as_bytes())?)
 }
@@ -46,7 +42,15 @@ pub(super) async fn health(client: &ClientArguments) -> Result<ClusterHealthResp
 
 fn status_text(status: StatusResponse, health: Option<&ClusterHealthResponse>, client: &ClientArguments) -> String {
     let StatusResponse { cluster, storage, key_index_percent, region, regions, feed, warnings, .. } = status;
-    let ReplicationStatus { n, r, w, quorum_available } = status.replication;
+    let ReplicationStatus { n, r, w, in_effect, quorum_available } = status.replication;
+    let configured = LayoutReplication::new(n, r, w);
+    let replication = match in_effect.filter(|in_effect| *in_effect != configured) {
+        Some(lower) => {
+            format!("{} in effect ({} with enough owners)", replication_text(lower), replication_text(configured))
+        }
+        None => replication_text(configured),
+    };
+    let diagnosis = health.and_then(|health| health.diagnosis.as_ref());
     let quorum = match (quorum_available, &status.affected) {
         (false, _) => "not available",
         (true, Some(_)) => "of owners missing for some keys",
@@ -60,9 +64,9 @@ fn status_text(status: StatusResponse, health: Option<&ClusterHealthResponse>, c
         ("ready", status.not_ready_reason.unwrap_or_else(|| "yes".into())),
         ("cluster", format!("{} ({})", cluster.name, cluster.id.unwrap_or_default())),
         ("members", members),
-        ("replication", format!("n={n} r={r} w={w}, quorum {quorum}")),
+        ("replication", format!("{replication}, quorum {quorum}")),
         ("layout", status.ring.layout_version.to_string()),
-        ("level", cluster.level.to_string()),
+        ("cluster version", cluster.level.to_string()),
         ("keys", storage.keys.to_string()),
         ("storage", format!("{}, {} bytes", storage.engine, storage.bytes)),
         ("durability", storage.durability.unwrap_or_default()),
@@ -73,9 +77,8 @@ fn status_text(status: StatusResponse, health: Option<&ClusterHealthResponse>, c
     let RebalancingStatus { waits_for, remedy } = status.rebalancing;
     let rebalancing = waiting_text(&waits_for, remedy.as_deref(), client).map(|waiting| ("rebalancing", waiting));
     let affected = status.affected.iter().flat_map(affected_texts).map(|text| ("affected", text));
-    let notes = health.into_iter().flat_map(notes).map(|text| ("note", text.to_owned()));
-    let blocked = status.collection.held_up.and_then(blocked_text).map(|text| ("collection", text));
-    let warnings = warnings.into_iter().map(|warning| ("warning", warning.message));
+    let headline = diagnosis.map(|diagnosis| ("health", alerts::plain(&diagnosis.headline)));
+    let note = diagnosis.filter(|diagnosis| diagnosis.may_be_minority).map(|_| ("note", MINORITY.to_owned()));
     let regions = region_texts(&region, &regions).into_iter().map(|text| ("region", text));
     let feed = (feed.retention_s > 0).then(|| ("change feed", feed_text(feed)));
     let rows = rows
@@ -84,9 +87,9 @@ fn status_text(status: StatusResponse, health: Option<&ClusterHealthResponse>, c
         .chain(strong)
         .chain(rebalancing)
         .chain(affected)
-        .chain(notes)
-        .chain(blocked)
-        .chain(warnings);
+        .chain(headline)
+        .chain(note)
+        .chain(alerts::lines(diagnosis, &warnings, client));
     let rows: Vec<_> = rows.map(|(name, value)| vec![name.into(), value]).collect();
     table::render(&["WHAT", "VALUE"], &rows)
 }
@@ -120,19 +123,10 @@ fn members_text(cluster: &ClusterSummary, health: Option<&ClusterHealthResponse>
         return format!("{} alive, {} suspected, {} {}", cluster.alive, cluster.suspected, cluster.dead, state.label());
     };
     let mut counts = BTreeMap::from([(NodeState::Suspected, 0_usize)]);
-    for state in health.nodes.values().map(|member| health.state(member)) {
+    for state in health.nodes.values().map(MemberHealth::known_state) {
         *counts.entry(if state.has_failed() { state } else { NodeState::Alive }).or_default() += 1;
     }
     counts.iter().rev().map(|(state, count)| format!("{count} {}", state.label())).collect::<Vec<_>>().join(", ")
-}
-
-/// Says what may still work during an outage.
-fn notes(health: &ClusterHealthResponse) -> impl Iterator<Item = &'static str> {
-    let fails_reads = |keys: &AffectedKeys| keys.reads_refused.ring_percent + keys.reads_only_newer.ring_percent > 0.0;
-    let one_replica = "where an owner remains, r=1 reads its replica, which may be stale";
-    let partition = "this node reaches no majority: the others may be serving requests beyond a partition";
-    let reads = health.affected.as_ref().is_some_and(fails_reads).then_some(one_replica);
-    reads.into_iter().chain(health.may_be_minority().then_some(partition))
 }
 
 fn strong_text(strong: StrongKeysSummary, health: Option<&ClusterHealthResponse>) -> String {
@@ -148,12 +142,6 @@ fn strong_text(strong: StrongKeysSummary, health: Option<&ClusterHealthResponse>
         Some(leader) => format!("led by {leader}{revision}{vote}"),
         None => format!("no leader is known{revision}{vote}"),
     }
-}
-
-/// Describes a node that blocks tombstone garbage collection, once it has done so for an hour.
-fn blocked_text(CollectionBlocker { by, for_s }: CollectionBlocker) -> Option<String> {
-    let hours = for_s / 3_600;
-    (hours > 0).then(|| format!("blocked for {hours} h by {by}, which is unreachable or whose clock is behind"))
 }
 
 /// Describes the keys affected by owners that are down, one line per consequence.

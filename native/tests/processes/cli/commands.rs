@@ -144,8 +144,8 @@ fn nodes_join_and_leave_through_the_cli() {
     assert_eq!(joined, format!("newcomer at {} is a member now\n", newcomer.address()));
     cluster.nodes.push(newcomer);
     cluster.wait_converged();
-    let leaves = cli(&cluster.nodes[1], &["leave"]).expect("it leaves");
-    assert!(leaves.starts_with("newcomer is leaving with layout "), "{leaves}");
+    let leaves = cli(&cluster.nodes[1], &["leave", "--yes"]).expect("it leaves");
+    assert!(leaves.contains("newcomer is leaving with layout "), "{leaves}");
     assert_eq!(cluster.nodes[1].wait_exit_within(TIMEOUT).code(), Some(0));
     cluster.nodes[0].wait_status("newcomer", "left", TIMEOUT);
 }

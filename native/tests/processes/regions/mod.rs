@@ -48,7 +48,7 @@ fn start(nodes: &mut [Node], seed: &str) {
 }
 
 /// Starts regions of these sizes.
-fn started_with(regions: &[(&str, usize)]) -> (Vec<Node>, TempDir) {
+pub(crate) fn started_with(regions: &[(&str, usize)]) -> (Vec<Node>, TempDir) {
     let root = tempfile::tempdir().expect("a directory");
     let mut nodes: Vec<Node> = regions.iter().flat_map(|(name, size)| create(root.path(), &[name], *size)).collect();
     let seed = nodes[0].address();

@@ -5,13 +5,13 @@ mod series;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use quorate_api::wording::names;
 use quorate_api::{HistoryResponse, encoded};
 use web_sys::Element;
 use yew::prelude::*;
 
 use self::series::{HEIGHT, Metric};
 use super::health::fetch::use_fetch;
-use super::health::wording::names;
 use super::session::Session;
 use crate::platform::browser::value_of;
 use crate::text::format;

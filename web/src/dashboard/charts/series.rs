@@ -3,9 +3,8 @@
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
+use quorate_api::wording::number;
 use quorate_api::{HistoryInterval, HistoryResponse};
-
-use crate::dashboard::health::wording::number;
 
 /// The period that a chart shows, in seconds.
 const PERIOD_S: u64 = 15 * 60;

@@ -1,27 +1,14 @@
-//! The cluster's health: polls it through the serving node, and derives the verdict and the alerts from the response.
-//! Everything but this file and `fetch` is pure. The thresholds are those of `deploy/prometheus/alerts.yml`.
+//! The cluster's health: polls it through the serving node, which has diagnosed it.
 
-pub(crate) mod alert;
-pub(crate) mod assessment;
-pub(crate) mod availability;
-mod cluster_alerts;
 pub(crate) mod fetch;
-mod node_alerts;
 pub(crate) mod report;
-#[cfg(test)]
-mod tests;
-pub(crate) mod wording;
-
-use std::rc::Rc;
 
 use gloo::timers::callback::Timeout;
-use quorate_api::RegionHealth;
+use quorate_api::{Diagnosis, HealthVerdict, RegionHealth};
 use quorate_core::id::{NodeId, Region};
 use quorate_core::membership::State;
 use yew::prelude::*;
 
-use self::alert::Cli;
-use self::assessment::Assessment;
 use self::fetch::{Fetched, use_fetch};
 use self::report::Report;
 use super::live::Live;
@@ -39,15 +26,34 @@ const FOLLOW_UPS_MS: [u32; 3] = [300, 8_000, 75_000];
 pub(crate) struct Health {
     /// The last report, and the error of any later poll.
     pub(crate) report: Fetched<Report>,
-    /// The verdict on it; `Unknown` while the report is missing or stale.
-    pub(crate) assessment: Rc<Assessment>,
 }
 
 impl Health {
+    /// Returns the diagnosis, or why there is no current one.
+    pub(crate) fn diagnosis(&self) -> Result<&Diagnosis, String> {
+        match (&self.report.value, &self.report.error) {
+            (_, Some(error)) => Err(format!("The cluster's health is unknown: {error}.")),
+            (Some(report), None) => report.diagnosis.as_ref().ok_or_else(|| {
+                format!("The cluster's health is unknown: {} runs an older release.", report.queried_through)
+            }),
+            (None, None) => Err("Checking the cluster's health…".into()),
+        }
+    }
+
+    /// Returns the severity of the verdict.
+    pub(crate) fn level(&self) -> Level {
+        match self.diagnosis().map(|diagnosis| diagnosis.verdict) {
+            Ok(HealthVerdict::Healthy) => Level::Healthy,
+            Ok(HealthVerdict::Degraded) => Level::Degraded,
+            Ok(HealthVerdict::Unavailable) => Level::Critical,
+            Err(_) => Level::Unknown,
+        }
+    }
+
     /// Returns the state of each node that has failed. A stale report confirms none.
     pub(super) fn failures(&self) -> Failures {
         let report = self.report.value.iter().filter(|_| self.report.error.is_none());
-        let states = report.flat_map(|report| report.nodes.iter().map(|(name, member)| (name, report.state(member))));
+        let states = report.flat_map(|report| &report.nodes).filter_map(|(name, member)| Some((name, member.state?)));
         let failed = states.filter(|(_, state)| state.has_failed());
         failed.map(|(name, state)| (name.clone(), state)).collect()
     }
@@ -66,7 +72,7 @@ impl Health {
     /// Returns the verdict for the header and the tab's title.
     #[must_use]
     pub(crate) fn verdict(&self) -> Verdict {
-        let level = self.assessment.level;
+        let level = self.level();
         let label = match level {
             Level::Unknown => "Unknown",
             Level::Healthy => "Healthy",
@@ -92,13 +98,7 @@ pub(crate) fn use_health(session: &Session, live: &Live) -> Health {
         });
         move || drop(timers)
     });
-    let assessment =
-        use_memo((report.clone(), session.base.to_string()), |(report, base)| match (&report.value, &report.error) {
-            (_, Some(error)) => Assessment::unknown(format!("The cluster's health is unknown: {error}.")),
-            (Some(report), None) => Assessment::of(report, &Cli::new(base)),
-            (None, None) => Assessment::unknown("Checking the cluster's health…".into()),
-        });
-    Health { report, assessment }
+    Health { report }
 }
 
 /// Returns the number of nodes on the event stream, and those that the serving node does not see as alive.

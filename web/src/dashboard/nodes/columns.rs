@@ -2,11 +2,10 @@
 
 use std::cmp::Ordering;
 
-use quorate_api::MemberHealth;
+use quorate_api::wording::{duration, number, percent};
+use quorate_api::{MemberHealth, NodeState};
 
-use crate::dashboard::health::availability::RaftGroup;
-use crate::dashboard::health::report::{NodeState, Report, build, is_low_on_space, storage};
-use crate::dashboard::health::wording::{duration, number, percent};
+use crate::dashboard::health::report::Report;
 use crate::text::format;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -71,22 +70,21 @@ pub(super) struct Row<'a> {
     pub(super) member: &'a MemberHealth,
     pub(super) state: NodeState,
     region: Option<&'a str>,
-    role: Option<String>,
+    has_disk_warning: bool,
     /// True if the version needs its commit to tell it from that of other nodes.
     shows_commit: bool,
 }
 
 impl<'a> Row<'a> {
     pub(super) fn all(report: &'a Report) -> Vec<Self> {
-        let raft = RaftGroup::of(report);
-        let mut builds = report.nodes.values().filter_map(build);
+        let mut builds = report.nodes.values().filter_map(MemberHealth::build);
         let shows_commit = builds.next().is_some_and(|first| builds.any(|other| other != first));
         let row = |(name, member): (&'a String, &'a MemberHealth)| Self {
             name,
             member,
-            state: report.state(member),
+            state: member.known_state(),
             region: report.region_of(name),
-            role: raft.role(name),
+            has_disk_warning: report.has_disk_warning(name),
             shows_commit,
         };
         report.nodes.iter().map(row).collect()
@@ -99,17 +97,20 @@ impl<'a> Row<'a> {
             Column::Node => Some(self.name.into()),
             Column::Region => self.region.map(String::from),
             Column::State => Some(match member.status_for_s.filter(|_| self.state.is_down()) {
+                Some(seconds) if member.status_began_earlier => {
+                    format!("{} for at least {}", self.state.label(), duration(seconds))
+                }
                 Some(seconds) => format!("{} for {}", self.state.label(), duration(seconds)),
                 None => self.state.label().into(),
             }),
             Column::Address => Some(member.address.clone()),
             Column::Zone => member.zone.clone(),
-            Column::Version if self.shows_commit => build(member),
+            Column::Version if self.shows_commit => member.build(),
             Column::Version => member.version.clone(),
             Column::Uptime => member.uptime_s.map(duration),
             Column::Share => member.share_percent.map(percent),
-            Column::Keys => storage(member).map(|storage| number(storage.keys)),
-            Column::Disk => storage(member).map(|storage| match (&storage.durability, storage.free_bytes) {
+            Column::Keys => member.storage().map(|storage| number(storage.keys)),
+            Column::Disk => member.storage().map(|storage| match (&storage.durability, storage.free_bytes) {
                 (None, _) => "in memory".into(),
                 (_, free) => format!(
                     "{} / {}",
@@ -117,7 +118,7 @@ impl<'a> Row<'a> {
                     free.map_or_else(|| "unknown".into(), format::bytes)
                 ),
             }),
-            Column::Raft => self.role.clone(),
+            Column::Raft => member.raft_role.clone(),
         }
     }
 
@@ -125,7 +126,7 @@ impl<'a> Row<'a> {
     pub(super) fn is_problem(&self, column: Column) -> bool {
         match column {
             Column::State => self.state != NodeState::Alive,
-            Column::Disk => is_low_on_space(self.member),
+            Column::Disk => self.has_disk_warning,
             _ => false,
         }
     }
@@ -145,11 +146,13 @@ impl<'a> Row<'a> {
             Column::State => Some(2 * row.state as u64 + u64::from(!row.is_problem(Column::Disk))),
             Column::Uptime => row.member.uptime_s,
             Column::Share => row.member.share_percent.map(|share| (share * 1e4) as u64),
-            Column::Keys => storage(row.member).map(|storage| storage.keys),
-            Column::Disk => storage(row.member).and_then(|storage| storage.free_bytes),
-            Column::Raft => {
-                row.role.as_ref().map(|role| u64::from(!role.starts_with("leader")) + u64::from(role == "not a voter"))
-            }
+            Column::Keys => row.member.storage().map(|storage| storage.keys),
+            Column::Disk => row.member.storage().and_then(|storage| storage.free_bytes),
+            Column::Raft => row
+                .member
+                .raft_role
+                .as_ref()
+                .map(|role| u64::from(!role.starts_with("leader")) + u64::from(role == "not a voter")),
             _ => None,
         };
         let text = |row: &Self| {

@@ -1,6 +1,7 @@
 //! The details of one node: all that it reported, its charts, and its place in the layout.
 
 use quorate_api::MemberHealth;
+use quorate_api::wording::{count, names, number};
 use yew::prelude::*;
 
 use super::columns::{Column, Row};
@@ -8,8 +9,7 @@ use super::layout::LayoutPanel;
 use super::table::known;
 use crate::dashboard::charts::Charts;
 use crate::dashboard::health::Health;
-use crate::dashboard::health::report::{Report, build, storage};
-use crate::dashboard::health::wording::{count, names, number};
+use crate::dashboard::health::report::Report;
 use crate::dashboard::route::Route;
 use crate::dashboard::session::Session;
 
@@ -67,14 +67,14 @@ fn facts(title: &'static str, facts: Vec<Fact>) -> Html {
 fn process_facts(member: &MemberHealth) -> Vec<Fact> {
     let collection = member.collection.as_ref();
     vec![
-        ("Version", build(member)),
+        ("Version", member.build()),
         ("Clock skew", collection.map(|collection| format!("{} ms", collection.clock_off_ms))),
         ("Status returned in", member.responded_in_ms.map(|took| format!("{took} ms"))),
     ]
 }
 
 fn store_facts(member: &MemberHealth) -> Vec<Fact> {
-    let engine = storage(member).map(|storage| match &storage.durability {
+    let engine = member.storage().map(|storage| match &storage.durability {
         Some(durability) => format!("{}, durability {durability}", storage.engine),
         None => storage.engine.clone(),
     });

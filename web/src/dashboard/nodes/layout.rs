@@ -1,6 +1,7 @@
 //! The layout panel: edits weights, zones and the replication, removes nodes, previews and applies the change, and
 //! follows rebalancing.
 
+use quorate_api::wording::names;
 use quorate_api::{LayoutChanges, LayoutOwner, LayoutResponse, LayoutVersionResponse, PlanResponse};
 use quorate_core::limits::REPLICATION_MAX;
 use yew::prelude::*;
@@ -12,7 +13,6 @@ use super::plan;
 use crate::dashboard::grid::grid;
 use crate::dashboard::health::fetch::Fetched;
 use crate::dashboard::health::report::Report;
-use crate::dashboard::health::wording::names;
 use crate::dashboard::http::{Error, Request};
 use crate::dashboard::notice;
 use crate::dashboard::rights::Role;
@@ -212,7 +212,6 @@ impl LayoutPanel {
         let send = |message: fn() -> Msg| context.link().callback(move |_: MouseEvent| message());
         let removed = request.iter().flatten().map(|request| request.remove.as_slice()).find(|nodes| !nodes.is_empty());
         let disabled = self.is_applying || !context.props().session.rights.can_admin();
-        let replicas = context.props().report.value.as_ref().and_then(|report| report.replicas());
         html! {<>
             <div class="button-row">
                 <button class="button quiet" onclick={send(|| Msg::Preview)} disabled={!matches!(request, Ok(Some(_)))}>
@@ -231,7 +230,7 @@ impl LayoutPanel {
                 }
             </div>
             if let Some(plan) = plan {
-                {plan::view(plan, replicas)}
+                {plan::view(plan)}
                 if let Some(nodes) = removed {
                     <ConfirmButton label={format!("Remove {}", names(nodes))} {disabled}
                         consequence="This applies the plan. A removed node gives up its data, and can only return as a \

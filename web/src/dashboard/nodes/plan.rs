@@ -1,20 +1,19 @@
 //! The preview of a layout change: each node's share before and after, and the data that would move.
 
+use quorate_api::wording::{agree, names, percent};
 use quorate_api::{PlanNode, PlanResponse, PlanTransfer};
 use yew::prelude::*;
 
 use super::columns::natural;
 use crate::dashboard::grid::grid;
-use crate::dashboard::health::wording::{agree, names, percent};
 use crate::text::format;
 
-/// Renders a plan. `replicas` is the number that each key has now.
-pub(super) fn view(plan: &PlanResponse, replicas: Option<usize>) -> Html {
+/// Renders a plan.
+pub(super) fn view(plan: &PlanResponse) -> Html {
     let PlanResponse { replication, warnings, waits_for, .. } = plan;
     let changes = |node: &&PlanNode| {
         node.takes.ranges + node.gives.ranges > 0 || (node.share_after_percent - node.share_before_percent).abs() > 0.05
     };
-    let owners = plan.nodes.iter().filter(|node| node.share_after_percent > 0.0).count();
     let mut moving: Vec<&PlanNode> = plan.nodes.iter().filter(changes).collect();
     moving.sort_by_key(|node| natural(&node.node_id));
     let headings = html! {<>
@@ -36,14 +35,6 @@ pub(super) fn view(plan: &PlanResponse, replicas: Option<usize>) -> Html {
                 <p>{"No data would move."}</p>
             } else {
                 {grid("Planned changes", headings, moving.into_iter().map(row))}
-            }
-            if let Some(replicas) = replicas.filter(|replicas| owners < *replicas && replication.is_none()) {
-                <p class="callout warning">
-                    {format!(
-                        "Each key would have {} instead of {replicas}, until another node joins.",
-                        format::count(owners, "replica"),
-                    )}
-                </p>
             }
             for warning in warnings { <p class="callout warning">{warning}</p> }
             if !waits_for.is_empty() {

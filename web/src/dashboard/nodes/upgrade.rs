@@ -2,11 +2,11 @@
 
 use std::collections::BTreeMap;
 
+use quorate_api::wording::names;
 use yew::prelude::*;
 
 use super::action::ConfirmedAction;
-use crate::dashboard::health::report::{Report, build};
-use crate::dashboard::health::wording::names;
+use crate::dashboard::health::report::Report;
 use crate::dashboard::notice;
 use crate::dashboard::rights::Role;
 use crate::dashboard::session::Session;
@@ -30,7 +30,7 @@ pub(super) fn view(session: &Session, report: &Report, refresh: &Callback<()>) -
     };
     let mut builds: BTreeMap<String, Vec<&str>> = BTreeMap::new();
     for (name, member) in &report.nodes {
-        builds.entry(build(member).unwrap_or_else(|| "unknown".into())).or_default().push(name);
+        builds.entry(member.build().unwrap_or_else(|| "unknown".into())).or_default().push(name);
     }
     let consequence = format!(
         "This raises the cluster version from {cluster_version} to {newest}. Afterwards, no node can be downgraded."

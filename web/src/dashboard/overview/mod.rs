@@ -5,11 +5,11 @@ mod banner;
 mod command;
 mod regions;
 
+use quorate_api::{Diagnosis, Finding};
 use yew::prelude::*;
 
 use super::charts::Charts;
 use super::health::Health;
-use super::health::availability::{Finding, RaftGroup, eventual_unavailable, eventual_under_replicated};
 use super::health::report::Report;
 use super::nodes::stale_notice;
 use super::nodes::table::NodeTable;
@@ -29,8 +29,11 @@ pub(crate) struct Props {
 pub(crate) fn OverviewPage(Props { session, health }: &Props) -> Html {
     let report = health.report.value.as_deref();
     html! {<>
-        {banner::view(&health.assessment, session)}
-        if let Some(report) = report.filter(|_| health.report.error.is_none()) { {findings(report)} {regions::view(report)} }
+        {banner::view(health, session)}
+        if let Some((report, diagnosis)) = report.zip(health.diagnosis().ok()) {
+            {findings(report, diagnosis)}
+            {regions::view(report)}
+        }
         <Charts session={session.clone()} nodes={report.map_or(1, |report| report.members)}
             failure_ages_s={report.map(Report::failure_ages_s).unwrap_or_default()} />
         {stale_notice(health)}
@@ -38,26 +41,25 @@ pub(crate) fn OverviewPage(Props { session, health }: &Props) -> Html {
     </>}
 }
 
-fn findings(report: &Report) -> Html {
-    let raft = RaftGroup::of(report);
-    let finding = |name: &'static str, tone: &'static str, finding: Finding| {
-        let tone = finding.is_affected.map_or(Some("is-unknown"), |is_affected| is_affected.then_some(tone));
+fn findings(report: &Report, diagnosis: &Diagnosis) -> Html {
+    let finding = |name: &'static str, tone: &'static str, finding: &Finding| {
+        let tone = finding.affected.map_or(Some("is-unknown"), |is_affected| is_affected.then_some(tone));
         html! {
             <div class={tone}>
                 <dt>{name}</dt>
-                <dd><b>{finding.amount}</b>{" "}<span class="muted">{finding.detail}</span></dd>
+                <dd><b>{&finding.amount}</b>{" "}<span class="muted">{&finding.detail}</span></dd>
             </div>
         }
     };
     html! {
         <div class="panel key-findings">
             <dl>
-                {finding("Unavailable eventual keys", "is-critical", eventual_unavailable(report))}
-                {finding("Under-replicated eventual keys", "is-warning", eventual_under_replicated(report))}
-                {finding("Unavailable strong keys", "is-critical", raft.unavailable())}
-                {finding("Under-replicated strong keys", "is-warning", raft.under_replicated())}
+                {finding("Unavailable eventual keys", "is-critical", &diagnosis.eventual_unavailable)}
+                {finding("Under-replicated eventual keys", "is-warning", &diagnosis.eventual_under_replicated)}
+                {finding("Unavailable strong keys", "is-critical", &diagnosis.strong_unavailable)}
+                {finding("Under-replicated strong keys", "is-warning", &diagnosis.strong_under_replicated)}
             </dl>
-            if report.may_be_minority() {
+            if diagnosis.may_be_minority {
                 <p class="muted">
                     {format!("As {} sees them. Beyond a partition, keys may still be available.", report.queried_through)}
                 </p>

@@ -3,11 +3,11 @@
 use std::time::Duration;
 
 use quorate_api::RegionHealth;
+use quorate_api::wording::{names, number};
 use yew::prelude::*;
 
 use crate::dashboard::grid::grid;
 use crate::dashboard::health::report::Report;
-use crate::dashboard::health::wording::{names, number};
 use crate::text::format;
 
 /// The lag from which a region is marked. A healthy link confirms a write within 2 s.
@@ -17,7 +17,7 @@ const LAGGING: Duration = Duration::from_secs(10);
 pub(super) fn view(report: &Report) -> Html {
     let headings = html! {<>
         <th scope="col">{"Region"}</th>
-        for title in ["Lag", "Pending keys", "Owners alive"] { <th scope="col" class="number">{title}</th> }
+        for title in ["Lag", "Pending keys", "Replicas", "Owners alive"] { <th scope="col" class="number">{title}</th> }
         <th scope="col">{"Nodes"}</th>
     </>};
     html! {
@@ -35,19 +35,27 @@ pub(super) fn view(report: &Report) -> Html {
 
 fn row(region: &RegionHealth) -> Html {
     let lag = Duration::from_millis(region.lag_ms);
-    let lag_text = match region.pending_keys {
-        0 => "none".into(),
-        _ if lag >= LAGGING => format!("{}, lagging", format::roughly(lag)),
-        _ => format::duration(lag),
+    // The nodes that did not respond may hold any number of writes for this region.
+    let is_complete = region.missing_reports.is_empty();
+    let at_least = if is_complete { "" } else { "at least " };
+    let (lag_text, pending) = match region.pending_keys {
+        0 if is_complete => ("none".into(), number(0)),
+        0 => ("unknown".into(), "unknown".into()),
+        keys if lag >= LAGGING => {
+            (format!("{at_least}{}, lagging", format::roughly(lag)), format!("{at_least}{}", number(keys)))
+        }
+        keys => (format!("{at_least}{}", format::duration(lag)), format!("{at_least}{}", number(keys))),
     };
+    let is_lagging = lag >= LAGGING || !is_complete;
     let cell = |title: &'static str, is_problem: bool, text: String| {
         html! { <td class={classes!("number", is_problem.then_some("is-problem"))} data-column={title}>{text}</td> }
     };
     html! {
         <tr key={region.name.clone()} data-region={region.name.clone()}>
             <th scope="row">{&region.name} if region.home { <span class="muted">{" home"}</span> }</th>
-            {cell("Lag", lag >= LAGGING, lag_text)}
-            {cell("Pending keys", lag >= LAGGING, number(region.pending_keys))}
+            {cell("Lag", is_lagging, lag_text)}
+            {cell("Pending keys", is_lagging, pending)}
+            {cell("Replicas", false, region.in_effect.n.to_string())}
             {cell("Owners alive", region.alive < region.owners, format!("{} of {}", region.alive, region.owners))}
             <td data-column="Nodes">{names(&region.nodes)}</td>
         </tr>

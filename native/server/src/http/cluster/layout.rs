@@ -11,12 +11,13 @@ use quorate_api::{
 use quorate_core::config::Replication;
 use quorate_core::hash::SLICES;
 use quorate_core::id::NodeId;
-use quorate_core::layout::{Change, ChangeError, Layout, LayoutId, Move, Plan, Progress, Role};
+use quorate_core::layout::{Change, ChangeError, LayoutId, Move, Plan, Progress, Role};
 use quorate_core::node::{LayoutRequest, Node};
 use quorate_core::ring::Place;
 use quorate_storage::Store;
 
 use super::layout_change::{self, ChangesBody, removal};
+use super::plan_warnings::Side;
 use super::risk::Risk;
 use super::{plan_warnings, rebalancing, strong_remedy};
 use crate::http::App;
@@ -116,15 +117,10 @@ pub(crate) async fn plan(State(app): State<Arc<App>>, request: Request) -> Resul
             Ok::<_, ApiError>((plan, node.layout_snapshot(), before, after))
         })
         .await??;
-    let replicas = [&before, &after].map(|(replication, layout)| {
-        plan_warnings::region_sizes(layout).map(|owners| replication.among(owners).n.get()).sum()
-    });
-    let smallest = |(replication, layout): &(Replication, Layout)| {
-        (*replication, plan_warnings::region_sizes(layout).min().unwrap_or(0))
-    };
     let layout = &after.1;
-    let mut shown = plan_response(&app, layout.version(), &plan, replicas, &layout_snapshot.blockers_of(layout));
-    shown.warnings = plan_warnings::warnings(smallest(&before), smallest(&after));
+    let mut shown = plan_response(&app, &plan, [&before, &after], &layout_snapshot.blockers_of(layout));
+    shown.reduces_replicas = plan_warnings::reduces_replicas(&before, &after);
+    shown.warnings = plan_warnings::of_replication(&before, &after);
     shown.warnings.extend(plan_warnings::of_regions(&before.1, layout, after.0));
     shown.warnings.extend(plan_warnings::of_voters(&before.1, layout));
     let retention = [&before.1, layout].map(|layout| layout.feed_retention().as_secs());
@@ -141,15 +137,17 @@ pub(crate) async fn plan(State(app): State<Arc<App>>, request: Request) -> Resul
     Ok(response::json(&shown))
 }
 
-/// `replicas` has the number of replicas of each key before and after the change.
-fn plan_response(app: &App, version: u64, plan: &Plan, replicas: [u8; 2], blockers: &[NodeId]) -> PlanResponse {
+fn plan_response(app: &App, plan: &Plan, [before, after]: [&Side; 2], blockers: &[NodeId]) -> PlanResponse {
     let me = &app.settings.node_id;
     let stored_bytes = app.runtime.store().disk_bytes();
     let own_ppm = plan.moves.get(me).map_or(0, |own| own.before_ppm);
-    // A share is relative to all replicas of its own layout.
-    let [before, after] = replicas.map(u128::from);
-    let estimate = |ppm: u64, replicas: u128| {
-        let bytes = u128::from(stored_bytes) * u128::from(ppm) * replicas / (u128::from(own_ppm.max(1)) * before);
+    // A share is relative to all replicas in the node's region, under its own layout.
+    let replicas = |node: &NodeId, (replication, layout): &Side| {
+        u128::from(replication.among(layout.roles_in(layout.region_id_of(node)).count()).n.get())
+    };
+    let estimate = |ppm: u64, of_node: u128| {
+        let own_part = u128::from(own_ppm.max(1)) * replicas(me, before);
+        let bytes = u128::from(stored_bytes) * u128::from(ppm) * of_node / own_part;
         (own_ppm > 0 && stored_bytes > 0).then(|| u64::try_from(bytes).unwrap_or(u64::MAX))
     };
     let transfer =
@@ -158,14 +156,14 @@ fn plan_response(app: &App, version: u64, plan: &Plan, replicas: [u8; 2], blocke
         node_id: id.to_string(),
         share_before_percent: percent(moved.before_ppm),
         share_after_percent: percent(moved.after_ppm),
-        takes: transfer(moved.takes_ppm, moved.ranges_taken, after),
-        gives: transfer(moved.gives_ppm, moved.ranges_given, before),
+        takes: transfer(moved.takes_ppm, moved.ranges_taken, replicas(id, after)),
+        gives: transfer(moved.gives_ppm, moved.ranges_given, replicas(id, before)),
     };
     let note = "dry run: no data has moved; bytes are estimated from the stored size and ring share of the node in \
                 estimated_from, and are null if it stores nothing on disk or owns nothing";
     PlanResponse {
         base: plan.from,
-        version,
+        version: after.1.version(),
         nodes: plan.moves.iter().map(node).collect(),
         waits_for: strings(blockers),
         estimated_from: PlanBasis { node_id: me.to_string(), stored_bytes, share_percent: percent(own_ppm) },

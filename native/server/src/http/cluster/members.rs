@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use axum::extract::{Request, State};
 use axum::response::Response;
-use hyper::StatusCode;
+use hyper::{StatusCode, Uri};
 use quorate_api::{ClusterMember, ClusterMembersResponse, LeaveResponse, MemberChangeRequest, MemberChangeResponse};
 use quorate_core::id::{Address, NodeId};
 use quorate_core::layout::{ChangeError, Role};
@@ -20,6 +20,7 @@ use crate::diagnosis::roster;
 use crate::http::App;
 use crate::http::common::error::ApiError;
 use crate::http::common::json_body::Form;
+use crate::http::common::query::Query;
 use crate::http::common::response;
 use crate::observability::trace::state_text;
 
@@ -174,7 +175,14 @@ async fn check_owner(app: &App, old: NodeId) -> Result<(), ApiError> {
 }
 
 /// Decommissions this node: it hands off its data, and then its process exits.
-pub(crate) async fn leave(State(app): State<Arc<App>>) -> Result<Response, ApiError> {
+pub(crate) async fn leave(State(app): State<Arc<App>>, uri: Uri) -> Result<Response, ApiError> {
+    let me = &app.settings.node_id;
+    // Behind a load balancer, the request may reach another node than the one whose plan was confirmed.
+    if let Some(meant) = Query::of(&uri)?.get("node_id").filter(|meant| *meant != me.as_str()) {
+        return Err(ApiError::conflict(format!(
+            "this is {me}, not {meant}. Nothing was changed: send the request to that node, or run `quorate remove {meant}`"
+        )));
+    }
     app.runtime.node(|node| check_regions(node, &vec![removal(node.id().clone())].into())).await??;
     let id = app.runtime.leave().await.ok_or_else(ApiError::interrupted)??;
     let leaving =

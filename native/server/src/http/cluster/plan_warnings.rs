@@ -1,7 +1,8 @@
-//! What a change of the replication or the regions weakens and what would stall it, in sentences for the plan.
+//! What a change of the layout weakens and what would stall it, in sentences for the plan.
 
 use futures_util::future::join_all;
 use quorate_api::StatusResponse;
+use quorate_api::wording::count;
 use quorate_core::config::Replication;
 use quorate_core::id::Region;
 use quorate_core::layout::Layout;
@@ -13,19 +14,49 @@ use quorate_storage::Store;
 use crate::http::App;
 use crate::http::common::error::ApiError;
 
-/// Describes what is weaker `after` a change than `before`. Each has the number of owners of its smallest region.
-pub(super) fn warnings(before: (Replication, usize), after: (Replication, usize)) -> Vec<String> {
-    let (wanted, owners) = after;
-    if wanted == before.0 {
-        return Vec::new();
+/// A layout, and its configured replication.
+pub(super) type Side = (Replication, Layout);
+
+/// Yields the regions that remain, each with its numbers of owners before and after a change.
+fn remaining_regions<'a>(before: &'a Layout, after: &'a Layout) -> impl Iterator<Item = (Region, usize, usize)> + 'a {
+    after.region_ids().filter(|region| before.has_region(*region)).map(|region| {
+        (after.region_name(region).unwrap_or_default(), before.roles_in(region).count(), after.roles_in(region).count())
+    })
+}
+
+/// Returns true if the keys of some region have fewer replicas after a change.
+pub(super) fn reduces_replicas(before: &Side, after: &Side) -> bool {
+    remaining_regions(&before.1, &after.1).any(|(_, old, new)| after.0.among(new).n < before.0.among(old).n)
+}
+
+/// Describes what is weaker `after` a change than `before`. A sentence names its region, unless it holds for all.
+pub(super) fn of_replication(before: &Side, after: &Side) -> Vec<String> {
+    let describe = |(name, old, new)| (name, in_region((before.0, old), (after.0, new)));
+    let regions: Vec<(Region, Vec<String>)> = remaining_regions(&before.1, &after.1).map(describe).collect();
+    let mut sentences = Vec::new();
+    for (name, sentence) in regions.iter().flat_map(|(name, all)| all.iter().map(move |sentence| (name, sentence))) {
+        if !regions.iter().all(|(_, all)| all.contains(sentence)) {
+            sentences.push(format!("In the region {name}: {sentence}"));
+        } else if !sentences.contains(sentence) {
+            sentences.push(sentence.clone());
+        }
     }
+    sentences
+}
+
+/// Describes what is weaker in one region, given its configured replication and its number of owners.
+fn in_region(before: (Replication, usize), after: (Replication, usize)) -> Vec<String> {
+    let (wanted, owners) = after;
     let numbers = |(replication, owners): (Replication, usize)| {
         let Replication { n, r, w } = replication.among(owners);
         (n.get(), r.get(), w.get())
     };
     let (old_n, old_r, old_w) = numbers(before);
     let (n, r, w) = numbers(after);
-    let stale = (!wanted.quorums_overlap()).then(|| {
+    if wanted == before.0 && n >= old_n {
+        return Vec::new();
+    }
+    let stale = (wanted != before.0 && !wanted.quorums_overlap()).then(|| {
         let Replication { n, r, w } = wanted;
         format!(
             "R + W = {} is not above N = {n}: even a strict read may miss an acknowledged write.",
@@ -38,7 +69,8 @@ pub(super) fn warnings(before: (Replication, usize), after: (Replication, usize)
     });
     let sentences = [
         stale,
-        fewer("Redundancy: the number of replicas of each key", old_n, n),
+        (n < old_n)
+            .then(|| format!("Redundancy: each key would have {} instead of {old_n}.", count(n.into(), "replica"))),
         fewer("Durability: the number of lost disks that an acknowledged write survives", old_w - 1, w - 1),
         fewer("Availability: the number of a key's owners that may be down for a strict read", old_n - old_r, n - r),
         fewer("Availability: the number of a key's owners that may be down for a strict write", old_n - old_w, n - w),
@@ -49,11 +81,6 @@ pub(super) fn warnings(before: (Replication, usize), after: (Replication, usize)
 
 fn region_size(layout: &Layout, region: &Region) -> usize {
     layout.owners().filter(|owner| layout.region_of(owner).as_ref() == Some(region)).count()
-}
-
-/// Yields the number of owners in each region.
-pub(super) fn region_sizes(layout: &Layout) -> impl Iterator<Item = usize> {
-    layout.regions().into_iter().map(|region| region_size(layout, &region))
 }
 
 /// Describes the consequences of adding a region.
@@ -142,15 +169,32 @@ mod tests {
             ((3, 2, 2), (3, 1, 3), 5, &["strict write falls from 1 to 0"]),
             ((3, 2, 2), (3, 1, 2), 5, &["R + W = 3 is not above N = 3"]),
             ((3, 2, 2), (3, 3, 1), 5, &["survives falls from 1 to 0", "strict read falls from 1 to 0"]),
-            ((5, 3, 3), (3, 2, 2), 5, &["from 5 to 3", "survives falls from 2 to 1", "strict read", "strict write"]),
+            (
+                (5, 3, 3),
+                (3, 2, 2),
+                5,
+                &["3 replicas instead of 5", "survives falls from 2 to 1", "strict read", "strict write"],
+            ),
             ((3, 2, 2), (5, 3, 3), 3, &["strict read", "strict write", "N=3 R=3 W=3 is in effect"]),
         ];
         for (before, after, owners, expected) in cases {
             let layout = |(n, r, w)| (Replication::new(n, r, w).expect("valid quorums"), owners);
-            let found = warnings(layout(before), layout(after));
+            let found = in_region(layout(before), layout(after));
             let is_same =
                 found.len() == expected.len() && found.iter().zip(expected).all(|(is, part)| is.contains(part));
             assert!(is_same, "{before:?} to {after:?}: {found:?}");
+        }
+    }
+
+    #[test]
+    fn a_removal_warns_once_fewer_owners_than_replicas_are_left() {
+        let replication = Replication::new(3, 2, 2).expect("valid quorums");
+        for (before, after, expected) in
+            [(4, 3, None), (3, 2, Some("2 replicas")), (3, 1, Some("1 replica")), (2, 2, None)]
+        {
+            let found = in_region((replication, before), (replication, after));
+            let expected = expected.map(|left| format!("Redundancy: each key would have {left} instead of 3."));
+            assert_eq!(found.first(), expected.as_ref(), "{before} to {after} owners");
         }
     }
 }

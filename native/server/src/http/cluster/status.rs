@@ -26,7 +26,7 @@ use quorate_core::view::{AntiEntropyView, TombstoneGcView};
 use quorate_storage::Store;
 
 use super::rebalancing;
-use crate::diagnosis::{self, quorum, regions, roster};
+use crate::diagnosis::{self, quorum, redundancy, regions, roster};
 use crate::epoch;
 use crate::http::common::convert::{percent, strings};
 use crate::http::common::error::ApiError;
@@ -56,6 +56,7 @@ pub(crate) async fn status_of(app: &App) -> Result<StatusResponse, ApiError> {
     let n = replication.n.get();
     let r = replication.r.get();
     let w = replication.w.get();
+    let in_effect = (!rings.layout().is_empty()).then(|| redundancy::in_effect(rings.newest()));
     let [sent, dropped, received, malformed] = app.runtime.message_counts();
     let store = app.runtime.store();
     let corrupt_at = app.history().corrupt_at();
@@ -79,7 +80,7 @@ pub(crate) async fn status_of(app: &App) -> Result<StatusResponse, ApiError> {
             suspected: counts.suspect,
             dead: counts.dead,
         },
-        replication: ReplicationStatus { n, r, w, quorum_available: id.is_some() && has_quorum },
+        replication: ReplicationStatus { n, r, w, in_effect, quorum_available: id.is_some() && has_quorum },
         affected: app.served().await?.affected_keys(),
         under_replicated: app.under_replicated().await?,
         unreachable: app.runtime.node(unreachable_members).await?,

@@ -1,16 +1,15 @@
 //! Reports the keys that cannot be read or written while owners are down. The core computes them.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use quorate_api::{AffectedKeys, AffectedRange, AffectedShare, UnderReplicatedKeys};
 use quorate_core::config::Replication;
 use quorate_core::hash::Slice;
 use quorate_core::id::NodeId;
-use quorate_core::node::Node;
 use quorate_core::outage::{Affected, Availability, ByAvailability, Outage};
-use quorate_storage::Store;
 
+use crate::diagnosis::quorum::down;
+use crate::diagnosis::redundancy;
 use crate::http::App;
 use crate::http::common::convert::percent;
 use crate::http::common::error::ApiError;
@@ -39,7 +38,7 @@ impl App {
         let (rings, down) = self.runtime.node(|node| (node.rings().clone(), down(node))).await?;
         let replication = rings.replication_max();
         if down.is_empty() {
-            let fewest_replicas = rings.replication().among(rings.ring().owners().len()).n.get().into();
+            let fewest_replicas = redundancy::in_effect(rings.newest()).n.into();
             return Ok(UnderReplicatedKeys { ring_percent: 0.0, keys: Some(0), fewest_replicas });
         }
         let all = Replication { r: replication.n, ..replication };
@@ -67,12 +66,6 @@ impl App {
         let ring = outage.ring();
         Ok(Served { outage: Arc::unwrap_or_clone(outage), ring, keys })
     }
-}
-
-/// Returns the members that requests do not wait for.
-fn down(node: &Node<Store>) -> BTreeSet<NodeId> {
-    let members = node.membership().members().map(|known| &known.member);
-    members.filter(|member| !member.state.is_present()).map(|member| member.node.clone()).collect()
 }
 
 impl Served {

@@ -1,5 +1,5 @@
-//! Cluster health: requests the status of all members that have not left or died, concurrently, and reports where they
-//! disagree. Read-only.
+//! Cluster health: requests the status of all members that have not left or died, concurrently, and has their
+//! reports diagnosed. Read-only.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -23,7 +23,7 @@ use tokio::time::timeout;
 use super::affected_keys;
 use super::local_health::LocalFacts;
 use crate::config::Endpoint;
-use crate::diagnosis::{regions, roster};
+use crate::diagnosis::{cluster, regions, roster};
 use crate::epoch;
 use crate::http::App;
 use crate::http::cluster::status;
@@ -72,8 +72,9 @@ pub(crate) async fn gathered(State(app): State<Arc<App>>, request: Request) -> R
         queried_at_s,
         statuses(&views).flat_map(|(_, status)| &status.siblings),
     );
-    local.add_to(&mut health, now);
     health.regions = regions.into_iter().map(|region| with_backlogs(region, &views)).collect();
+    local.add_to(&mut health, now);
+    cluster::diagnose(&mut health);
     Ok(response::json(&health))
 }
 
@@ -139,11 +140,8 @@ fn statuses(views: &[View]) -> impl Iterator<Item = (&NodeId, &StatusResponse)> 
 
 fn summary(me: &NodeId, views: &[View]) -> ClusterHealthResponse {
     let disagreements = disagreements(views);
-    let ready = views.iter().all(|view| view.status.as_ref().is_ok_and(|status| status.ready));
     let warnings: Vec<NodeWarning> = statuses(views).flat_map(|(_, status)| status.warnings.clone()).collect();
-    let has_fault = warnings.iter().any(NodeWarning::degrades_health);
     ClusterHealthResponse {
-        status: if ready && !has_fault && disagreements.is_empty() { "ok" } else { "degraded" }.into(),
         queried_through: me.to_string(),
         members: views.len(),
         responded: statuses(views).count(),
@@ -297,11 +295,10 @@ mod tests {
     fn disagreements_between_members_are_reported() {
         let me = NodeId::new("a").expect("good");
         let same = json!(summary(&me, &[view("a", 4, 2), view("b", 4, 2)]));
-        assert_eq!((&same["status"], &same["disagreements"]), (&json!("ok"), &json!([])));
+        assert_eq!(same["disagreements"], json!([]));
         let mut gone = view("c", 0, 0);
         gone.status = Err("it is gone".into());
         let differ = json!(summary(&me, &[view("a", 4, 3), view("b", 3, 3), gone]));
-        assert_eq!(differ["status"], "degraded");
         assert_eq!(
             differ["disagreements"],
             json!([{ "about": "layout_version", "views": { "3": ["b"], "4": ["a"] } }])

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use axum::extract::State;
 use axum::response::Response;
-use quorate_api::RegionStatus;
+use quorate_api::{NodeWarning, RegionStatus};
 use quorate_core::id::NodeId;
 use quorate_core::membership::State as MemberState;
 use quorate_core::node::Node;
@@ -35,6 +35,7 @@ pub(crate) async fn metrics(State(app): State<Arc<App>>) -> Result<Response, Api
     let regions = regions::statuses(&app.runtime).await?;
     let clock_skews = diagnosis::clocks::region_skews_ms(&app.runtime).await?;
     let feed = app.feed_status().await?;
+    let warnings = diagnosis::warnings(&app.runtime, app.given.get().cloned().unwrap_or_default()).await?;
     // One scrape at a time, because sampled metrics are reset and then set again.
     let _turn = app.scraping.lock().await;
     let to = &app.metrics.looked_up;
@@ -43,6 +44,7 @@ pub(crate) async fn metrics(State(app): State<Arc<App>>) -> Result<Response, Api
     to.diagnosis.key_index.set(percent(indexed_ppm) / 100.0);
     to.diagnosis.feed_log.set(gauged(feed.log_bytes));
     to.diagnosis.feed_age.set(gauged(feed.oldest_entry_s.unwrap_or(0)));
+    write_warnings(&warnings, to);
     write_regions(&regions, to);
     to.diagnosis.region_clock_skew.reset();
     for (region, ahead_ms) in clock_skews {
@@ -68,6 +70,7 @@ struct ControlNumbers {
     layout_version: u64,
     layout_active: usize,
     owners: usize,
+    replicas: u8,
     virtual_nodes: usize,
     slices: [(&'static str, u32); 3],
     voters_wanted: usize,
@@ -96,6 +99,7 @@ impl ControlNumbers {
             layout_version: rings.id.version,
             layout_active: progress.active.len(),
             owners: rings.layout().len(),
+            replicas: diagnosis::redundancy::in_effect(rings.newest()).n,
             virtual_nodes: rings.ring().tokens().len(),
             slices: [("synced", synced), ("read", progress.read), ("passed", progress.passed)],
             voters_wanted: voters,
@@ -108,6 +112,7 @@ impl ControlNumbers {
         for (status, count) in self.members {
             to.members.with_label_values(&[status]).set(gauged(count));
         }
+        to.diagnosis.replicas.set(i64::from(self.replicas));
         to.rumors.set(gauged(self.rumors));
         to.local_health.set(i64::from(self.local_health));
         to.layout_version.set(gauged(self.layout_version));
@@ -160,6 +165,16 @@ impl ShardNumbers {
         to.clock_off.set(shards.iter().map(|shard| shard.clock_off_ms).max_by_key(|off| off.abs()).unwrap_or(0));
         to.coordinated.set(gauged(shards.iter().map(|shard| shard.coordinated).sum::<usize>()));
     }
+}
+
+fn write_warnings(warnings: &[NodeWarning], to: &LookedUp) {
+    let gauges = &to.diagnosis.warnings;
+    gauges.reset();
+    // The alerting rules read these.
+    for code in [NodeWarning::DISK_FULL, NodeWarning::DISK_HUNG, NodeWarning::REDUNDANCY_LOST] {
+        gauges.with_label_values(&[code]).set(0);
+    }
+    warnings.iter().for_each(|warning| gauges.with_label_values(&[&warning.code]).inc());
 }
 
 fn write_regions(regions: &[RegionStatus], to: &LookedUp) {

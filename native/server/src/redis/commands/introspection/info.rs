@@ -163,7 +163,7 @@ pub(super) async fn wait(Call { service, session, args, .. }: Call<'_>) -> Resul
             .map(|status| status.members.iter().filter(|member| member.votes).count() / 2 + 1),
         Port::Eventual => {
             // A write has the quorums of all active layouts, but perhaps not that of the newest if it preceded it.
-            let quorum = |active: &Active| active.layout.len().min(active.replication().w.get().into());
+            let quorum = |active: &Active| active.ring.owners().len().min(active.replication().w.get().into());
             let least = move |rings: &Rings| Slice::all().map(|slice| quorum(rings.reading(slice))).min().unwrap_or(0);
             service.runtime.node(move |node| least(node.rings())).await
         }

@@ -1,13 +1,8 @@
 //! The verdict and the alerts in each situation, as a table.
 
+use quorate_api::wording::{names, number, percent};
+use quorate_api::{ClusterHealthResponse, Diagnosis, HealthVerdict};
 use serde_json::{Value, json};
-
-use super::alert::Cli;
-use super::assessment::Assessment;
-use super::availability::{RaftGroup, eventual_unavailable, eventual_under_replicated};
-use super::report::Report;
-use super::wording::{names, number, percent};
-use crate::dashboard::verdict::Level;
 
 /// A response of `/api/v1/cluster/health` from node a, which a case modifies.
 struct Cluster(Value);
@@ -39,7 +34,11 @@ fn healthy() -> Cluster {
     Cluster(with::<ClusterHealthResponse>(json!({
         "asked_through": "a", "members": 3, "nodes": { "a": member("a"), "b": member("b"), "c": member("c") },
         "under_replicated": { "ring_percent": 0.0, "keys": 0, "fewest_replicas": 3 },
-        "replication": { "n": 3, "r": 2, "w": 2, "quorum_available": true },
+        "replication": { "n": 3, "r": 2, "w": 2, "in_effect": { "n": 3, "r": 2, "w": 2 }, "quorum_available": true },
+        "regions": [with::<RegionHealth>(json!({
+            "name": "eu", "owners": 3, "alive": 3, "nodes": ["a", "b", "c"],
+            "unreadable_percent": 0.0, "unwritable_percent": 0.0,
+        }))],
         "layout": with::<LayoutResponse>(json!({ "version": 4, "owners": owners, "active_versions": [4] })),
         "upgrade": with::<UpgradeResponse>(json!({ "level": 9, "newest": 9, "finished": true })),
         "voters_wanted": 3,
@@ -82,8 +81,33 @@ impl Cluster {
     }
 
     fn full(self, node: &str) -> Self {
-        self.set(&format!("nodes.{node}.load.storage.full"), json!(true))
-            .set(&format!("nodes.{node}.load.storage.free_bytes"), json!(90_000_000))
+        self.set(&format!("nodes.{node}.load.storage.full"), json!(true)).warns(
+            node,
+            "disk_full",
+            "it rejects writes with 507",
+        )
+    }
+
+    fn warns(mut self, node: &str, code: &str, message: &str) -> Self {
+        let mut warnings = self.0["warnings"].as_array().cloned().unwrap_or_default();
+        warnings.push(json!({ "node_id": node, "code": code, "message": message }));
+        self.0["warnings"] = warnings.into();
+        self
+    }
+
+    fn unwritable(mut self) -> Self {
+        self.0["regions"][0]["unwritable_percent"] = json!(100.0);
+        self
+    }
+
+    /// Moves c into a region of its own, and sets some fields of that.
+    fn with_region(mut self, fields: Value) -> Self {
+        let mut region = with::<quorate_api::RegionHealth>(fields);
+        region["name"] = json!("us");
+        region["nodes"] = json!(["c"]);
+        self.0["regions"][0]["nodes"] = json!(["a", "b"]);
+        self.0["regions"].as_array_mut().expect("a list").push(region);
+        self
     }
 
     fn upgrading(self, waits_for: &[&str]) -> Self {
@@ -102,25 +126,30 @@ impl Cluster {
         self.dead("c").set("nodes.*.strong_keys.members", json!(voters)).set("voters_wanted", json!(2))
     }
 
-    fn report(self) -> Report {
+    fn diagnosis(self) -> Diagnosis {
         let responded =
             self.0["nodes"].as_object().expect("a map").values().filter(|node| node["error"].is_null()).count();
-        serde_json::from_value(self.set("answered", json!(responded)).0).expect("a valid response")
+        let mut health: ClusterHealthResponse =
+            serde_json::from_value(self.set("answered", json!(responded)).0).expect("a valid response");
+        super::diagnose(&mut health);
+        let diagnosis = health.diagnosis.expect("it is diagnosed");
+        assert!(diagnosis.verdict == HealthVerdict::Healthy || health.status == "degraded");
+        diagnosis
     }
 }
 
-/// Checks the level, and that the banner has each phrase, or lacks it if it starts with `!`.
-fn check(cases: Vec<(Cluster, Level, &[&str])>) {
-    for (cluster, level, phrases) in cases {
-        let found = Assessment::of(&cluster.report(), &Cli::new("http://via:80"));
+/// Checks the verdict, and that the text has each phrase, or lacks it if it starts with `!`.
+fn check(cases: Vec<(Cluster, HealthVerdict, &[&str])>) {
+    for (cluster, verdict, phrases) in cases {
+        let found = cluster.diagnosis();
         let mut text = found.headline.clone();
         for alert in &found.alerts {
             assert!(!alert.detail.is_empty() && !alert.steps.is_empty(), "{alert:?}");
-            let commands: Vec<_> = alert.steps.iter().map(|step| step.command.as_str()).collect();
+            let commands: Vec<_> = alert.steps.iter().map(|step| step.command_line("via:80")).collect();
             text = format!("{text}\n{}. {} {}", alert.title, alert.detail, commands.join("; "));
         }
         let text = text.replace('\u{a0}', " ");
-        assert_eq!(found.level, level, "{text}");
+        assert_eq!(found.verdict, verdict, "{text}");
         for phrase in phrases {
             let holds = phrase.strip_prefix('!').map_or_else(|| text.contains(phrase), |absent| !text.contains(absent));
             assert!(holds, "{phrase:?} does not hold for:\n{text}");
@@ -132,26 +161,30 @@ fn check(cases: Vec<(Cluster, Level, &[&str])>) {
 fn failed_nodes_are_reported_as_far_as_the_serving_node_can_know() {
     let stopped = |cluster: Cluster, node: &str| cluster.set(&format!("nodes.{node}.stopped"), json!(true));
     check(vec![
-        (healthy().removed().rebalancing(), Level::Degraded, &["Rebalancing is in progress", "!quorate remove"]),
+        (
+            healthy().removed().rebalancing(),
+            HealthVerdict::Degraded,
+            &["Rebalancing is in progress", "!quorate remove"],
+        ),
         (
             healthy().removed().set("under_replicated.ring_percent", json!(0.0)),
-            Level::Healthy,
+            HealthVerdict::Healthy,
             &["2 of 2 nodes are up", "c is unreachable, and no longer in the layout", "!quorate remove"],
         ),
         (
             healthy().dead("c").set("nodes.c.seen_alive_by", json!(["b"])),
-            Level::Degraded,
+            HealthVerdict::Degraded,
             &["a reaches 2 of 3", "a cannot reach c", "b still sees c as alive", "!dead", "!remove"],
         ),
-        (healthy(), Level::Healthy, &["3 of 3 nodes are up. All keys are available.", "!\n"]),
+        (healthy(), HealthVerdict::Healthy, &["3 of 3 nodes are up. All keys are available.", "!\n"]),
         (
             healthy().silent("c", "suspected"),
-            Level::Degraded,
+            HealthVerdict::Degraded,
             &["c is suspected", "is unknown", "status --endpoint c:1", "!dead for"],
         ),
         (
             healthy().dead("c"),
-            Level::Degraded,
+            HealthVerdict::Degraded,
             &[
                 "All keys are available; 100 % of eventual keys have 2 of 3 replicas",
                 "c has been dead for 4 min",
@@ -160,15 +193,20 @@ fn failed_nodes_are_reported_as_far_as_the_serving_node_can_know() {
                 "quorum is at risk",
             ],
         ),
-        (stopped(healthy().dead("c"), "c"), Level::Degraded, &["c was shut down gracefully", "!dead"]),
+        (
+            healthy().dead("c").set("nodes.a.uptime_s", json!(250)),
+            HealthVerdict::Degraded,
+            &["c has been dead for at least 4 min"],
+        ),
+        (stopped(healthy().dead("c"), "c"), HealthVerdict::Degraded, &["c was shut down gracefully", "!dead"]),
         (
             healthy().silent("c", "alive").set("nodes.c.seen_alive_by", json!(["a", "b"])),
-            Level::Degraded,
+            HealthVerdict::Degraded,
             &["c does not respond to a", "b still sees c as alive", "!All keys are available"],
         ),
         (
             healthy().minority(),
-            Level::Critical,
+            HealthVerdict::Unavailable,
             &[
                 "a reaches no other node",
                 "All eventual and strong keys are unavailable through a.\na cannot reach b and c",
@@ -184,15 +222,33 @@ fn failed_nodes_are_reported_as_far_as_the_serving_node_can_know() {
         ),
         (
             stopped(stopped(healthy().minority(), "b"), "c"),
-            Level::Critical,
+            HealthVerdict::Unavailable,
             &["1 of 3 nodes is up", "b and c were shut down", "!partition"],
         ),
         (
             healthy().set("nodes.b.ready", json!(false)).set("nodes.b.not_ready_reason", json!("it is joining")),
-            Level::Degraded,
+            HealthVerdict::Degraded,
             &["b is not ready", "it is joining"],
         ),
-        (healthy().set("nodes.b.leaving", json!(true)), Level::Healthy, &["b is being decommissioned"]),
+        (healthy().set("nodes.b.leaving", json!(true)), HealthVerdict::Healthy, &["b is being decommissioned"]),
+    ]);
+}
+
+#[test]
+fn other_regions_are_judged_by_their_own_reports() {
+    let us = |unwritable: f64| json!({ "alive": 1, "unreadable_percent": 0.0, "unwritable_percent": unwritable });
+    check(vec![
+        (healthy().with_region(us(0.0)), HealthVerdict::Healthy, &["All keys are available in the region eu."]),
+        (
+            healthy().with_region(us(100.0)),
+            HealthVerdict::Unavailable,
+            &["unavailable in the region us", "100 % of its ring cannot be written", "status --endpoint c:1"],
+        ),
+        (
+            healthy().silent("c", "dead").with_region(json!({ "alive": 0 })),
+            HealthVerdict::Degraded,
+            &["quorate status --endpoint c:1; quorate layout force c", "!unavailable", "!quorate remove"],
+        ),
     ]);
 }
 
@@ -203,10 +259,10 @@ fn the_warnings_of_nodes_raise_alerts() {
         healthy().set("warnings", json!(warnings))
     };
     check(vec![
-        (warned("foreign_seeds"), Level::Degraded, &["\nb and c have seeds in another cluster", "the remedy"]),
-        (warned("transfer_stalled"), Level::Degraded, &["a stalled transfer", "status --endpoint b:1"]),
-        (warned("setting_not_applied"), Level::Healthy, &["not in effect"]),
-        (warned("of_a_later_release"), Level::Degraded, &["have a warning", "the remedy"]),
+        (warned("foreign_seeds"), HealthVerdict::Degraded, &["\nb and c have seeds in another cluster", "the remedy"]),
+        (warned("transfer_stalled"), HealthVerdict::Degraded, &["a stalled transfer", "status --endpoint b:1"]),
+        (warned("setting_not_applied"), HealthVerdict::Healthy, &["not in effect"]),
+        (warned("of_a_later_release"), HealthVerdict::Degraded, &["have a warning", "the remedy"]),
     ]);
 }
 
@@ -219,40 +275,52 @@ fn disks_clocks_and_the_raft_group_raise_alerts() {
     ]);
     check(vec![
         (
-            healthy().set("nodes.b.load.storage.free_bytes", json!(1_500_000_000)),
-            Level::Degraded,
-            &["b is low on disk space", "1.5 GB on b"],
+            healthy().warns("b", "disk_low", "1.5 GB left"),
+            HealthVerdict::Degraded,
+            &["b is low on disk space", "b reports: 1.5 GB left"],
         ),
-        (healthy().full("c"), Level::Degraded, &["The disk of c is full", "All keys are available", "!low on"]),
-        (healthy().rebalancing().full("c"), Level::Degraded, &["The disk of c is full", "!All keys are available"]),
-        (healthy().full("b").full("c"), Level::Critical, &["reject writes", "507", "!no Raft"]),
+        (healthy().full("c"), HealthVerdict::Degraded, &["The disk of c is full", "All keys are available", "!low on"]),
+        (
+            healthy().full("c").unwritable(),
+            HealthVerdict::Unavailable,
+            &["All eventual keys reject writes.\nThe disk of c is full"],
+        ),
+        (healthy().full("b").full("c").unwritable(), HealthVerdict::Unavailable, &["reject writes", "507", "!no Raft"]),
+        (
+            healthy().rebalancing().set("layout.waits_for", json!(["b", "c"])).warns("c", "disk_hung", "check it"),
+            HealthVerdict::Degraded,
+            &["The disk of c is hung", "Rebalancing is stalled by c."],
+        ),
         (
             healthy().set("nodes.*.strong_keys.leader", json!(null)),
-            Level::Critical,
+            HealthVerdict::Unavailable,
             &["The strong keys are unavailable", "no Raft leader", "quorate strong status"],
         ),
         (
             healthy().silent("c", "alive").set("nodes.*.strong_keys.leader", json!("c")),
-            Level::Degraded,
+            HealthVerdict::Degraded,
             &["is unknown", "!no Raft leader"],
         ),
-        (healthy().set("voters_wanted", json!(5)), Level::Degraded, &["3 of 5 Raft voters"]),
+        (healthy().set("voters_wanted", json!(5)), HealthVerdict::Degraded, &["3 of 5 Raft voters"]),
         (
             healthy().set("nodes.a.strong_keys.members", lagging),
-            Level::Degraded,
+            HealthVerdict::Degraded,
             &["c is 5,000 Raft log entries behind"],
         ),
-        (healthy().set("nodes.b.collection.clock_off_ms", json!(-42_000)), Level::Degraded, &["b is 42 s behind"]),
-        (healthy().set("nodes.b.collection.clock_off_ms", json!(9_000)), Level::Healthy, &["!clock"]),
+        (
+            healthy().warns("b", "clock_skew", "it is behind"),
+            HealthVerdict::Degraded,
+            &["The clock of b is skewed", "date -u"],
+        ),
         (
             healthy().set("nodes.b.load.storage.corruption_s_ago", json!(30)),
-            Level::Degraded,
+            HealthVerdict::Degraded,
             &["b found a checksum mismatch 30 s ago"],
         ),
-        (healthy().set("nodes.b.load.storage.corruption_s_ago", json!(4_000)), Level::Healthy, &["!corrupt"]),
+        (healthy().set("nodes.b.load.storage.corruption_s_ago", json!(4_000)), HealthVerdict::Healthy, &["!corrupt"]),
         (
             healthy().set("nodes.b.strong_keys.corruption", json!("a bad row")),
-            Level::Degraded,
+            HealthVerdict::Degraded,
             &["a bad row", "strong status --endpoint b:1"],
         ),
     ]);
@@ -263,8 +331,8 @@ fn nodes_disagree_about_the_replication_factor_only_under_one_layout() {
     let about = |about| json!({ "about": about, "views": { "3": ["a", "b"], "5": ["c"] } });
     let (replication, layout) = (about("replication"), about("layout_version"));
     check(vec![
-        (healthy().set("disagreements", json!([replication])), Level::Degraded, &["the replication factor"]),
-        (healthy().set("disagreements", json!([layout, replication])), Level::Healthy, &["!disagree"]),
+        (healthy().set("disagreements", json!([replication])), HealthVerdict::Degraded, &["the replication factor"]),
+        (healthy().set("disagreements", json!([layout, replication])), HealthVerdict::Healthy, &["!disagree"]),
     ]);
 }
 
@@ -286,34 +354,42 @@ fn background_work_is_a_notice_until_it_is_blocked() {
     check(vec![
         (
             healthy().upgrading(&["c"]).set("nodes.c.version", json!("0.1.0")),
-            Level::Healthy,
+            HealthVerdict::Healthy,
             &["waits for c", "0.1.0 on c; 0.2.0 on a and b", "!upgrade finish"],
         ),
-        (healthy().upgrading(&[]), Level::Healthy, &["the upgrade is not finished", "quorate upgrade finish"]),
-        (healthy().set("nodes.c.commit", json!("abc")), Level::Healthy, &["different builds", "0.2.0 (abc) on c"]),
-        (blocked(3_599), Level::Healthy, &["!tombstone"]),
-        (blocked(3_600), Level::Degraded, &["c has blocked tombstone garbage collection for 60 min"]),
-        (healthy().rebalancing(), Level::Healthy, &["8 of 64 slices"]),
-        (stuck, Level::Degraded, &["Rebalancing is blocked by c", "quorate layout force c --endpoint via:80"]),
-        (healthy().set("nodes.b.lag.hints_for_it", json!(7)), Level::Healthy, &["7 hints pending for b"]),
+        (healthy().upgrading(&[]), HealthVerdict::Healthy, &["the upgrade is not finished", "quorate upgrade finish"]),
+        (
+            healthy().set("nodes.c.commit", json!("abc")),
+            HealthVerdict::Healthy,
+            &["different builds", "0.2.0 (abc) on c"],
+        ),
+        (blocked(3_599), HealthVerdict::Healthy, &["!tombstone"]),
+        (blocked(3_600), HealthVerdict::Degraded, &["c has blocked tombstone garbage collection for 60 min"]),
+        (healthy().rebalancing(), HealthVerdict::Healthy, &["8 of 64 slices"]),
+        (stuck, HealthVerdict::Degraded, &["Rebalancing is blocked by c", "quorate layout force c --endpoint via:80"]),
+        (healthy().set("nodes.b.lag.hints_for_it", json!(7)), HealthVerdict::Healthy, &["7 hints pending for b"]),
         (
             siblings("it's $HOME", 2),
-            Level::Healthy,
+            HealthVerdict::Healthy,
             &["had 2 siblings 9 s ago", r"quorate get 'it'\''s $HOME' --endpoint"],
         ),
-        (siblings("-k", 26), Level::Degraded, &["quorate get --endpoint via:80 -- -k"]),
-        (errors(9), Level::Healthy, &["!failed"]),
-        (errors(50), Level::Degraded, &["25 % of requests failed"]),
+        (siblings("-k", 26), HealthVerdict::Degraded, &["quorate get --endpoint via:80 -- -k"]),
+        (errors(9), HealthVerdict::Healthy, &["!failed"]),
+        (errors(50), HealthVerdict::Degraded, &["25 % of requests failed"]),
     ]);
 }
 
 #[test]
 fn what_was_not_reported_is_unknown_rather_than_zero() {
     let amounts = |cluster: Cluster| {
-        let report = cluster.report();
-        let raft = RaftGroup::of(&report);
-        [eventual_unavailable(&report), eventual_under_replicated(&report), raft.unavailable(), raft.under_replicated()]
-            .map(|finding| finding.amount)
+        let found = cluster.diagnosis();
+        [
+            found.eventual_unavailable,
+            found.eventual_under_replicated,
+            found.strong_unavailable,
+            found.strong_under_replicated,
+        ]
+        .map(|finding| finding.amount)
     };
     assert_eq!(amounts(healthy()), ["0"; 4]);
     assert_eq!(amounts(healthy().dead("c")), ["0", "100\u{a0}%", "0", "all"]);
@@ -321,25 +397,20 @@ fn what_was_not_reported_is_unknown_rather_than_zero() {
 }
 
 #[test]
-fn numbers_names_and_endpoints_are_formatted() {
+fn numbers_and_names_are_formatted() {
     assert_eq!(
         [0.0, 0.01, 6.24, 99.7, 99.9999].map(|share| percent(share).replace("\u{a0}%", "")),
         ["0", "<0.1", "6.2", "99", "100"]
     );
     assert_eq!(number(1_002_003), "1,002,003");
     assert_eq!(names(&["a", "b", "c", "d", "e"]), "a, b, c and 2 more");
-    for (base, endpoint) in
-        [("http://db", "db:80"), ("https://db/", "https://db:443"), ("http://[::1]:81", "'[::1]:81'")]
-    {
-        assert_eq!(Cli::new(base).run("members"), format!("quorate members --endpoint {endpoint}"));
-    }
 }
 
 #[test]
 fn a_key_count_of_a_large_store_is_an_estimate() {
     for (keys, expected) in [(50, "50 keys"), (1_000_000, "about 50 keys")] {
-        let report = healthy().set("nodes.a.load.storage.keys", json!(keys)).dead("c").report();
-        let detail = eventual_under_replicated(&report).detail.replace('\u{a0}', " ");
+        let found = healthy().set("nodes.a.load.storage.keys", json!(keys)).dead("c").diagnosis();
+        let detail = found.eventual_under_replicated.detail.replace('\u{a0}', " ");
         assert!(detail.starts_with(expected), "{detail}");
     }
 }

@@ -1,0 +1,31 @@
+//! The warnings about this node's disk.
+
+use quorate_api::NodeWarning;
+use quorate_api::wording::bytes;
+use quorate_core::storage::Storage as _;
+
+use crate::runtime::Runtime;
+
+/// The free space below which a node warns, as in the alert `QuorateDiskLow`.
+const FREE_BYTES_MIN: u64 = 2 << 30;
+
+/// Returns the code and the message of the worst condition of the disk, if any.
+pub(super) fn warning(runtime: &Runtime) -> Option<(&'static str, String)> {
+    if runtime.check().is_err() {
+        let message = "a write to its disk has not returned for seconds, so it stores nothing. Check the disk, or stop the \
+                       node, so that the others no longer wait for it";
+        return Some((NodeWarning::DISK_HUNG, message.into()));
+    }
+    let store = runtime.store();
+    let free = store.free_bytes()?;
+    if !store.has_space() {
+        let message = format!(
+            "its disk has {} left, so it rejects writes with 507 disk_full; reads continue. Remove other files, enlarge \
+             the disk, or delete keys",
+            bytes(free)
+        );
+        return Some((NodeWarning::DISK_FULL, message));
+    }
+    let message = || format!("its disk has {} left. A full node rejects writes: add disk space or nodes", bytes(free));
+    (free < FREE_BYTES_MIN).then(|| (NodeWarning::DISK_LOW, message()))
+}
