@@ -290,7 +290,7 @@ pub enum EventKind {
         /// The key.
         key: Key,
     },
-    /// A key has several concurrent live values.
+    /// A write has left a key with several concurrent live values. Only its first live owner reports that.
     Conflict {
         /// The key.
         key: Key,

@@ -26,6 +26,8 @@ pub const SIBLING_BYTES_MAX: usize = 16 * 1_024 * 1_024;
 pub(crate) const SIBLINGS_WIRE_MAX: usize = 30_000;
 /// Sibling count from which a key is reported: a client keeps writing without merging.
 pub const SIBLINGS_WARN: usize = 25;
+/// Most keys with siblings that a shard lists, and that a node reports.
+pub const CONFLICTS_LISTED_MAX: usize = 1_000;
 /// Most members of a set, or fields of a map. Concurrent additions may exceed it, and removals are always allowed.
 pub const CRDT_ENTRIES_MAX: usize = 1_000;
 /// Most bytes of the members of a set, or of the names and values of a map. The same exceptions apply.

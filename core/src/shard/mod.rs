@@ -41,6 +41,7 @@ use self::page_queue::{PageQuery, PageQueue};
 use self::replica::{ReplicaWrite, RequestHeader};
 
 use self::requests::{ForwardHeader, Reach, Requests};
+pub use self::store::Conflict;
 use self::store::Context;
 use self::store::barrier::Deferred;
 pub use self::store::regions::outbox::is_queued;
@@ -427,6 +428,12 @@ impl<S: Storage> Shard<S> {
     #[must_use]
     pub fn hints(&self) -> BTreeMap<NodeId, u64> {
         self.context.hints().by_target().iter().map(|(node, count)| (node.clone(), *count)).collect()
+    }
+
+    /// Returns the keys with siblings that were read or written last, in key order.
+    #[must_use]
+    pub fn conflicts(&self) -> Vec<Conflict> {
+        self.context.conflicts()
     }
 
     /// Returns the size and age of the outbox for each other region.

@@ -15,7 +15,7 @@ pub struct VectorClockResponse {
     pub vector_clock: VectorClock<'static>,
     /// The operations.
     pub event_log: OperationLogEntries,
-    /// The keys whose latest operation in the log saw siblings, in key order.
+    /// Up to 1,000 keys of which this node holds siblings, in key order: those that were read or written last.
     pub conflicts: Vec<KeyConflict>,
 }
 
@@ -52,7 +52,7 @@ pub struct OperationLogEntry {
     pub siblings: usize,
 }
 
-/// A key that had more than one sibling after its latest logged operation.
+/// A key of which a node holds several values.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct KeyConflict {

@@ -41,7 +41,7 @@ pub struct StatusResponse {
     pub under_replicated: UnderReplicatedKeys,
     /// The members that it suspects or has declared dead.
     pub unreachable: Vec<String>,
-    /// Up to 5 keys that had siblings when they were last read or written through this node, within 15 minutes.
+    /// Up to 5 keys of which this node holds siblings, and that were read or written within 15 minutes.
     #[serde(default)]
     pub siblings: Vec<SiblingReport>,
     /// The node's store.
@@ -161,7 +161,7 @@ pub struct UnderReplicatedKeys {
     pub fewest_replicas: usize,
 }
 
-/// A key that had siblings when it was last read or written through a node.
+/// A key of which an owner holds siblings.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct SiblingReport {
@@ -169,7 +169,7 @@ pub struct SiblingReport {
     pub key: String,
     /// The sibling count.
     pub siblings: usize,
-    /// The seconds since that request.
+    /// The seconds since it was last read or written there.
     pub seen_s_ago: u64,
 }
 

@@ -1,7 +1,7 @@
 //! A bounded log of recent client operations through this node, which survives restarts. Replication adds no entries.
-//! It is only for diagnosis and for finding conflicts, so losing its tail in a crash loses no data.
+//! It is only for diagnosis, so losing its tail in a crash loses no data.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 use std::io;
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
@@ -63,17 +63,6 @@ pub(crate) struct LoggedOperation<'a> {
     pub(crate) clocks: Arc<Clocks>,
     /// The key's sibling count after the operation.
     pub(crate) siblings: usize,
-}
-
-/// A key whose latest entry has more than one sibling.
-#[derive(Clone, Debug, Serialize)]
-pub(crate) struct Conflict {
-    /// The key.
-    pub(crate) key: Key,
-    /// The sibling count.
-    pub(crate) siblings: usize,
-    /// The ids of the key's entries in the log.
-    pub(crate) events: Vec<u64>,
 }
 
 /// The log. Clones share it.
@@ -192,34 +181,6 @@ impl OperationLog {
     pub(crate) fn len(&self) -> usize {
         self.0.entries().kept.len()
     }
-
-    /// Returns the keys whose latest entry has more than one sibling, in key order.
-    #[must_use]
-    pub(crate) fn conflicts(&self) -> Vec<Conflict> {
-        let entries = self.0.entries();
-        let mut by_key: BTreeMap<&Key, (usize, Vec<u64>)> = BTreeMap::new();
-        for kept in &entries.kept {
-            let (siblings, events) = by_key.entry(kept.key()).or_default();
-            *siblings = kept.siblings();
-            events.push(kept.id());
-        }
-        let several = by_key.into_iter().filter(|(_, (siblings, _))| *siblings > 1);
-        several.map(|(key, (siblings, events))| Conflict { key: key.clone(), siblings, events }).collect()
-    }
-
-    /// Returns the sibling count and the timestamp of the latest entry of each key that `wanted` selects by its count.
-    #[must_use]
-    pub(crate) fn latest(&self, wanted: impl Fn(&Key, usize) -> bool) -> BTreeMap<Key, (usize, u64)> {
-        let mut latest = BTreeMap::new();
-        for kept in &self.0.entries().kept {
-            if wanted(kept.key(), kept.siblings()) {
-                latest.insert(kept.key().clone(), (kept.siblings(), kept.timestamp()));
-            } else {
-                latest.remove(kept.key());
-            }
-        }
-        latest
-    }
 }
 
 impl Shared {
@@ -259,27 +220,6 @@ impl Kept {
         match self {
             Self::Restored(entry) => entry.id,
             Self::Noted(noted) => noted.id,
-        }
-    }
-
-    const fn key(&self) -> &Key {
-        match self {
-            Self::Restored(entry) => &entry.key,
-            Self::Noted(noted) => &noted.key,
-        }
-    }
-
-    const fn siblings(&self) -> usize {
-        match self {
-            Self::Restored(entry) => entry.siblings,
-            Self::Noted(noted) => noted.siblings,
-        }
-    }
-
-    const fn timestamp(&self) -> u64 {
-        match self {
-            Self::Restored(entry) => entry.timestamp,
-            Self::Noted(noted) => noted.timestamp,
         }
     }
 
@@ -354,10 +294,10 @@ mod tests {
         OperationLog::open("node-1".parse().expect("good"), store.clone()).expect("starts")
     }
 
-    fn add(log: &OperationLog, key: &str, value: Option<&Value>, siblings: usize) -> usize {
+    fn add(log: &OperationLog, key: &str, value: Option<&Value>) -> usize {
         let key = Key::new(key).expect("good");
         let clocks = Arc::new([("node-1".parse().expect("good"), 7)].into_iter().collect());
-        log.add(LoggedOperation { kind: OperationKind::Put, key: &key, value, clocks, siblings })
+        log.add(LoggedOperation { kind: OperationKind::Put, key: &key, value, clocks, siblings: 1 })
     }
 
     #[test]
@@ -366,13 +306,13 @@ mod tests {
         let store = Store::open(directory.path(), StorageKind::Lsm, Durability::Sync, CacheSize::MIN).expect("opens");
         let first = log(&store);
         for _ in 0..2_500 {
-            add(&first, "k", Some(&Value::json("1")), 1);
+            add(&first, "k", Some(&Value::json("1")));
         }
         let rows = || store.operations().expect("reads").iter().map(|(number, _)| *number).collect::<Vec<_>>();
         first.flush(Duration::from_secs(20));
         assert_eq!(rows(), (1_501..=2_500).collect::<Vec<_>>());
         let second = log(&store);
-        assert_eq!(add(&second, "k", None, 1), ENTRIES_MAX);
+        assert_eq!(add(&second, "k", None), ENTRIES_MAX);
         let ids: Vec<_> = second.since(2_498).iter().map(|entry| entry.id).collect();
         assert_eq!(ids, [2_499, 2_500, 2_501]);
         second.flush(Duration::from_secs(20));
@@ -392,19 +332,6 @@ mod tests {
         assert_eq!(text(&plain(b"\xff\"")), "\"\u{fffd}\\\"\"");
         let cut = text(&Value::json(long));
         assert!(cut.ends_with("…\"") && cut.len() < 300, "{cut}");
-    }
-
-    #[test]
-    fn a_conflict_lasts_until_an_entry_sees_one_value() {
-        let log = log(&Store::in_memory());
-        add(&log, "b", None, 2);
-        add(&log, "a", None, 1);
-        add(&log, "a", None, 3);
-        let found: Vec<_> = log.conflicts().into_iter().map(|c| (c.key.to_string(), c.siblings, c.events)).collect();
-        assert_eq!(found, [("a".into(), 3, vec![2, 3]), ("b".into(), 2, vec![1])]);
-        add(&log, "a", None, 1);
-        add(&log, "b", None, 1);
-        assert!(log.conflicts().is_empty());
     }
 
     #[test]

@@ -106,7 +106,6 @@ impl<S: Storage> Coordinator<'_, S> {
             set.set_scope(fresh.dot(), part.scope);
             self.note_minted(fresh.dot(), VersionVector::new(), None);
         }
-        self.note_siblings(&set);
         // Include superseded versions, or each response's context would have one more gap than the last.
         let seen = set.context_of(fresh.dot());
         Ok(Minted::Write(Box::new(Write { set, fresh: fresh.dot(), seen, is_retry: false })))
@@ -317,15 +316,6 @@ impl<S: Storage> Coordinator<'_, S> {
     pub(super) fn note_minted(&mut self, dot: Dot, replaces: VersionVector, request: Option<RequestKey>) {
         let key = &self.operation.request.key;
         self.context.effects.event(|| EventKind::Minted { key: key.clone(), dot, replaces, request });
-    }
-
-    fn note_siblings(&mut self, set: &SiblingSet) {
-        let siblings = self.context.sibling_count(set);
-        if siblings > 1 {
-            let key = &self.operation.request.key;
-            let siblings = u32::try_from(siblings).unwrap_or(u32::MAX);
-            self.context.effects.event(|| EventKind::Conflict { key: key.clone(), siblings });
-        }
     }
 }
 

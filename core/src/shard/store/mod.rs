@@ -18,4 +18,5 @@ pub(super) mod rows;
 pub(super) mod state;
 
 pub(super) use self::context::Context;
+pub use self::objects::conflicts::Conflict;
 pub(super) use self::objects::merge::Collectable;

@@ -1,6 +1,7 @@
 //! Tests of conflict reports: which node sends them, and how often.
 
 use super::*;
+use crate::limits;
 
 /// Sends two concurrent writes through different nodes.
 fn write_twice(cluster: &mut Cluster, reader: &str, key: &Key, values: [&str; 2]) {
@@ -45,4 +46,55 @@ fn equal_values_and_last_writer_wins_keys_are_no_conflict() {
         write_twice(&mut cluster, "a", &key, ["1", "2"]);
     }
     assert_eq!(cluster.conflicts, []);
+}
+
+fn listed(cluster: &Cluster, name: &str) -> Vec<(Key, usize)> {
+    cluster.shards[&node(name)].conflicts().into_iter().map(|conflict| (conflict.key, conflict.siblings)).collect()
+}
+
+#[test]
+fn racing_writes_are_counted_once_and_listed_by_every_owner_until_they_are_resolved() {
+    let (mut cluster, key) = start(&FIVE);
+    write_twice(&mut cluster, "a", &key, ["1", "2"]);
+    let events = cluster.events.iter().filter(|event| matches!(event.kind, EventKind::Conflict { .. }));
+    assert_eq!(events.map(|event| event.node.clone()).collect::<Vec<_>>(), [node("a")]);
+    for owner in ["a", "b", "c"] {
+        assert_eq!(listed(&cluster, owner), [(key.clone(), 2)]);
+    }
+    cluster.send_request("d", put(&key, "3")).expect("it is written");
+    cluster.run(1_000);
+    for owner in ["a", "b", "c"] {
+        assert_eq!(listed(&cluster, owner), []);
+    }
+}
+
+#[test]
+fn a_conflict_ends_when_a_sibling_expires_and_a_read_lists_it_after_a_restart() {
+    let (mut cluster, key) = start(&FIVE);
+    let context = cluster.send_request("a", get(&key)).expect("it can be read").context;
+    for (value, ttl_s) in [("1", 20), ("2", 1_000)] {
+        let write = Request::write(key.clone(), Some(Value::json(String::from(value))), Some(context.clone()));
+        cluster.send_request("a", with_ttl(ttl_s, write)).expect("it is written");
+    }
+    cluster.run(1_000);
+    cluster.restart("a");
+    cluster.send_request("a", get(&key)).expect("it can be read");
+    assert_eq!(listed(&cluster, "a"), [(key, 2)]);
+    cluster.run(20_000);
+    assert_eq!(listed(&cluster, "a"), []);
+}
+
+#[test]
+fn the_list_of_conflicts_keeps_the_newest_keys() {
+    let (mut cluster, key) = start(&FIVE);
+    write_twice(&mut cluster, "a", &key, ["1", "2"]);
+    let set = cluster.shards[&node("a")].peek(&key).expect("it is stored");
+    cluster.run(1_000);
+    let names = (0..).map(|number| Key::new(&format!("other/{number}")).expect("a valid key"));
+    for other in names.take(limits::CONFLICTS_LISTED_MAX) {
+        cluster.store("a", &other, &set);
+    }
+    let listed = listed(&cluster, "a");
+    assert_eq!(listed.len(), limits::CONFLICTS_LISTED_MAX);
+    assert!(listed.iter().all(|(other, _)| *other != key));
 }

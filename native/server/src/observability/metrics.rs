@@ -233,7 +233,10 @@ impl Metrics {
             ),
             repaired: names
                 .counter("repaired_copies_total", "Stale replicas that were sent the merged siblings of a key."),
-            conflicts: names.counter("conflicts_total", "Writes that left a key with more than one sibling."),
+            conflicts: names.counter(
+                "conflicts_total",
+                "Writes that left a key with more than one sibling. Only its first live owner counts them.",
+            ),
             hedged: names
                 .counter("hedged_requests_total", "Requests also sent to another node because a response was slow."),
             corrupt: names.counter("damaged_objects_total", "Corrupt objects detected by a checksum mismatch."),

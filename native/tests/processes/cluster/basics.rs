@@ -83,7 +83,7 @@ fn concurrent_writes_conflict_and_a_write_with_their_context_resolves_it() {
     }
     for node in &cluster.nodes {
         assert_eq!(values(node, "key"), [json!("left"), json!("right")]);
-        assert_eq!(conflicts(node).len(), 1);
+        wait_until("each owner lists the key", || conflicts(node).len() == 1);
         assert_eq!(conflicts(node)[0]["siblings"], 2);
     }
     let raw = three.request("GET", "/api/v1/data/key", &[("Accept", "application/octet-stream")], b"");
@@ -93,8 +93,26 @@ fn concurrent_writes_conflict_and_a_write_with_their_context_resolves_it() {
     assert_eq!(three.put("key", &json!({ "value": "both", "context": both, "merged": true })).status, 200);
     for node in &cluster.nodes {
         assert_eq!(values(node, "key"), [json!("both")]);
-        assert!(conflicts(node).is_empty());
+        wait_until("no owner lists the key", || conflicts(node).is_empty());
     }
+}
+
+#[test]
+fn a_conflict_is_reported_until_it_is_resolved_or_deleted_through_any_node() {
+    let cluster = Cluster::start(3, &[]);
+    let [one, two, three] = &cluster.nodes[..] else { unreachable!("three were started") };
+    let summary = || one.get("/api/v1/cluster/health").json()["siblings"].as_array().expect("a list").len();
+    for key in ["resolved", "deleted"] {
+        let context = one.read(key).context();
+        for node in [one, two] {
+            assert_eq!(node.put(key, &json!({ "value": node.id, "context": context })).status, 200);
+        }
+    }
+    wait_until("a node that saw no request lists both", || conflicts(three).len() == 2);
+    assert_eq!(summary(), 2);
+    assert_eq!(three.write("resolved", &json!(1)).status, 200);
+    assert_eq!(three.request("DELETE", "/api/v1/data/deleted", &[], b"").status, 200);
+    wait_until("neither is reported", || summary() == 0 && cluster.nodes.iter().all(|node| conflicts(node).is_empty()));
 }
 
 #[test]

@@ -157,8 +157,8 @@ fn requests_conflicts_and_failures_are_counted() {
     assert_eq!(scraped.value("quorate_ready"), 1.0);
     assert_eq!(scraped.value("quorate_http_requests_in_progress"), 1.0);
     assert!(scraped.value("quorate_peer_messages_total{outcome=\"received\"}") > 0.0);
-    let conflicts = cluster.nodes.iter().map(|node| Scraped::of(node).value("quorate_conflicts_total")).sum::<f64>();
-    assert_eq!(conflicts, 1.0);
+    let conflicts = || cluster.nodes.iter().map(|node| node.metric("quorate_conflicts_total")).sum::<usize>();
+    wait_until("one node has counted the conflict", || conflicts() == 1);
     assert!(!scraped.samples.keys().any(|series| series.contains("secret") || series.contains("twins")));
 
     wait_until("all nodes are voters", || {

@@ -9,7 +9,6 @@ use crate::config::Strategy;
 use crate::hash::{Position, Slice};
 use crate::id::Key;
 use crate::limits;
-use crate::node::FromShard;
 use crate::planted::planted;
 use crate::shard::store::{Context, rows};
 use crate::shard::task::Task;
@@ -31,7 +30,10 @@ impl<S: Storage> Context<S> {
     pub(in crate::shard) fn load(&mut self, key: &Key) -> Result<SiblingSet, StorageError> {
         let mut held = rows::load(&self.storage, key);
         match &mut held {
-            Ok(set) => self.fold(key, set),
+            Ok(set) => {
+                self.fold(key, set);
+                self.list_read_conflict(key, set);
+            }
             Err(StorageError::Corrupt(_)) => self.queue_task(Task::Repair(key.clone())),
             Err(_) => {}
         }
@@ -291,14 +293,6 @@ impl<S: Storage> Context<S> {
         (resolved, self.encode_visible_context(key, set, now, is_shown))
     }
 
-    /// Returns the number of different plain values that have not expired, if there may be several.
-    pub(in crate::shard) fn sibling_count(&self, set: &SiblingSet) -> usize {
-        match set.value_count() {
-            count @ ..2 => count,
-            count => count.min(set.clone().resolved(self.expiry_clock(), false).value_count()),
-        }
-    }
-
     /// Like [`Self::resolve`], without the context.
     pub(in crate::shard) fn resolve_values(&self, key: &Key, set: SiblingSet, now: WallTime) -> SiblingSet {
         planted!(
@@ -329,21 +323,5 @@ impl<S: Storage> Context<S> {
     /// Removes a key whose stored set is `before`. An error changes nothing.
     pub(in crate::shard) fn remove(&mut self, key: &Key, before: &SiblingSet) -> Result<(), StorageError> {
         self.replace(key, before, None)
-    }
-
-    /// Reports a new conflict to the control plane when a single value gains a sibling. Only the key's first owner that
-    /// is up reports it. A key that arrives with all its siblings at once is an old conflict.
-    fn report_conflict(&mut self, key: &Key, before: &SiblingSet, merged: &SiblingSet) {
-        if before.live().count() != 1 || merged.live().count() < 2 {
-            return;
-        }
-        let routing = self.routing();
-        let siblings = self.sibling_count(merged);
-        let primaries = routing.rings.ring().preference_list(Position::of(key)).primaries();
-        let reporter = primaries.iter().find(|owner| !routing.down.contains(*owner));
-        if siblings > 1 && reporter == Some(&self.start.node) && routing.config.strategies.of(key) == Strategy::Siblings
-        {
-            self.notify_control_plane(FromShard::Conflict { key: key.clone(), siblings });
-        }
     }
 }

@@ -1,6 +1,7 @@
 //! The objects themselves: reading and merging them, issuing their dots, and the Merkle trees and the key index that
 //! change in the same batch.
 
+pub(super) mod conflicts;
 mod dots;
 mod key_index;
 mod lost;

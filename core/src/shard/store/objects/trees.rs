@@ -94,6 +94,7 @@ impl<S: Storage> Context<S> {
         self.update_rebuild(at, &place, old, new);
         self.note_logged(slice, logged);
         self.note_stored(slice, key, seq, set.is_some());
+        self.list_written_conflict(key, set);
         Ok(())
     }
 
@@ -181,6 +182,7 @@ impl<S: Storage> Context<S> {
         let seq = self.apply_with_tree(batch, slice, leaf.index(), leaf_sum)?;
         self.note_logged(slice, logged);
         self.note_stored(slice, key, seq, !set.context().is_empty());
+        self.list_written_conflict(key, Some(set));
         Ok(())
     }
 

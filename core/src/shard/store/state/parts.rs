@@ -1,6 +1,7 @@
 //! The parts of the store's state, one for each subject.
 
 use alloc::collections::BTreeMap;
+use alloc::vec::Vec;
 
 use super::long_keys::LongKeys;
 use super::outbox_queue::{Backlog, Queue};
@@ -31,6 +32,16 @@ pub(in crate::shard::store) struct Objects {
     pub(in crate::shard::store) holds_data: bool,
     /// Corrupt objects with no readable replica on any other owner, each with its surviving versions.
     pub(in crate::shard::store) lost: SortedMap<Key, SiblingSet>,
+    /// The keys with siblings that were read or written last.
+    pub(in crate::shard::store) conflicts: SortedMap<Key, ListedConflict>,
+}
+
+/// What is kept of a key with siblings.
+#[derive(Clone, Debug)]
+pub(in crate::shard::store) struct ListedConflict {
+    /// The expiry time of each sibling.
+    pub(in crate::shard::store) expiries: Vec<Option<WallTime>>,
+    pub(in crate::shard::store) seen_at: Time,
 }
 
 impl Objects {
@@ -41,7 +52,16 @@ impl Objects {
     ) -> Self {
         let broken = trees.iter().filter(|(_, tree)| !tree.is_whole()).map(|(slice, _)| slice).collect();
         let unindexed = key_indexes.iter().filter(|(_, index)| !index.is_whole()).map(|(slice, _)| slice).collect();
-        Self { trees, broken, trees_built: 0, key_indexes, unindexed, holds_data, lost: SortedMap::new() }
+        Self {
+            trees,
+            broken,
+            trees_built: 0,
+            key_indexes,
+            unindexed,
+            holds_data,
+            lost: SortedMap::new(),
+            conflicts: SortedMap::new(),
+        }
     }
 }
 

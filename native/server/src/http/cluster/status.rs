@@ -8,7 +8,7 @@ use axum::extract::{Request, State};
 use axum::response::Response;
 use hyper::{HeaderMap, Uri};
 use quorate_api::{
-    AntiEntropyStatus, ClusterSummary, CollectionBlocker, CollectionStatus, HintCounts, KeyConflict, LivenessResponse,
+    AntiEntropyStatus, ClusterSummary, CollectionBlocker, CollectionStatus, HintCounts, LivenessResponse,
     MessageCounts, NodeWarning, OperationLogEntries, OperationLogEntry, ReadinessResponse, ReplicationStatus,
     RequestCounts, RingOwner, RingResponse, RingSummary, RingToken, StatusResponse, StorageStatus, StrongKeysSummary,
     VectorClock, VectorClockResponse,
@@ -32,11 +32,11 @@ use crate::http::common::convert::{percent, strings};
 use crate::http::common::error::ApiError;
 use crate::http::common::query::Query;
 use crate::http::common::response;
-use crate::http::eventual::recent_siblings;
+use crate::http::eventual::conflicts;
 use crate::http::middleware::access::check_key;
 use crate::http::{App, strong};
 use crate::observability::trace::operation_text;
-use crate::operations::{Conflict, Entry};
+use crate::operations::Entry;
 
 /// Returns the status of this node and the cluster.
 pub(crate) async fn status(State(app): State<Arc<App>>) -> Result<Response, ApiError> {
@@ -84,7 +84,7 @@ pub(crate) async fn status_of(app: &App) -> Result<StatusResponse, ApiError> {
         affected: app.served().await?.affected_keys(),
         under_replicated: app.under_replicated().await?,
         unreachable: app.runtime.node(unreachable_members).await?,
-        siblings: recent_siblings::recent(&app.operations),
+        siblings: conflicts::summary(&app.runtime).await?,
         storage: StorageStatus {
             keys: store.keys(),
             bytes: store.disk_bytes(),
@@ -238,7 +238,7 @@ pub(crate) async fn ready(State(app): State<Arc<App>>) -> Result<Response, ApiEr
     }
 }
 
-/// Returns the recent client operations through this node, and the keys that they left with siblings.
+/// Returns the recent client operations through this node, and its keys that have siblings.
 pub(crate) async fn vector_clock(
     State(app): State<Arc<App>>,
     uri: Uri,
@@ -249,11 +249,10 @@ pub(crate) async fn vector_clock(
     }
     let query = Query::of(&uri)?;
     let events = app.operations.since(query.number("since")?.unwrap_or(0)).into_iter().map(log_entry).collect();
-    let conflict = |Conflict { key, siblings, events }| KeyConflict { key: key.to_string(), siblings, events };
+    let log = app.operations.since(0);
+    let conflicts = conflicts::listed(&app.runtime, &log).await?;
     let mut clocks = BTreeMap::new();
-    for (node, count) in
-        app.operations.since(0).into_iter().flat_map(|entry| VectorClock::from(entry.vector_clock).clocks)
-    {
+    for (node, count) in log.into_iter().flat_map(|entry| VectorClock::from(entry.vector_clock).clocks) {
         let highest = clocks.entry(node).or_insert(count);
         *highest = count.max(*highest);
     }
@@ -261,7 +260,7 @@ pub(crate) async fn vector_clock(
         node_id: app.settings.node_id.to_string(),
         vector_clock: VectorClock { clocks },
         event_log: OperationLogEntries { events },
-        conflicts: app.operations.conflicts().into_iter().map(conflict).collect(),
+        conflicts,
     }))
 }
 

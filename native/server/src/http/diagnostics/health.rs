@@ -24,12 +24,11 @@ use super::affected_keys;
 use super::local_health::LocalFacts;
 use crate::config::Endpoint;
 use crate::diagnosis::{cluster, regions, roster};
-use crate::epoch;
 use crate::http::App;
 use crate::http::cluster::status;
 use crate::http::common::error::ApiError;
 use crate::http::common::response;
-use crate::http::eventual::recent_siblings;
+use crate::http::eventual::conflicts;
 use crate::http::middleware::cluster_id::authorization;
 use crate::observability::trace::state_text;
 
@@ -63,15 +62,10 @@ pub(crate) async fn gathered(State(app): State<Arc<App>>, request: Request) -> R
         |node: &Node<Store>| (candidates(node), LocalFacts::of(node), regions::of_layout(node), node.remote_members());
     let (candidates, local, regions, remote) = app.runtime.node(facts).await?;
     let now = app.runtime.now();
-    let queried_at_s = epoch::now().as_secs();
     let views =
         join_all(candidates.into_iter().map(|candidate| view(&app, candidate, &remote, token.as_deref()))).await;
     let mut health = summary(&app.settings.node_id, &views);
-    health.siblings = recent_siblings::merged(
-        &app.operations,
-        queried_at_s,
-        statuses(&views).flat_map(|(_, status)| &status.siblings),
-    );
+    health.siblings = conflicts::merged(statuses(&views).flat_map(|(_, status)| status.siblings.clone()));
     health.regions = regions.into_iter().map(|region| with_backlogs(region, &views)).collect();
     local.add_to(&mut health, now);
     cluster::diagnose(&mut health);
