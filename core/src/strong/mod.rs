@@ -47,7 +47,7 @@ use self::requests::{Caller, Requests};
 pub use self::state_machine::key_of;
 #[cfg(feature = "inspection")]
 pub use self::state_machine::model;
-pub use self::status::{RaftMemberStatus, StrongStatus};
+pub use self::status::{KnownLeadership, RaftMemberStatus, StrongStatus};
 use crate::effects::Outputs;
 use crate::lease::Grant;
 use crate::node::StartError;

@@ -70,7 +70,32 @@ pub struct RaftMemberStatus {
     pub match_index: Option<Index>,
 }
 
+/// What a node knows about the Raft leader.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum KnownLeadership<'a> {
+    /// The leader and its term.
+    Leader(&'a NodeId, Term),
+    /// The node is a voter, and has no leader.
+    Election,
+    /// The node is no voter, and looks for the leader only while a request waits.
+    Unknown,
+}
+
 impl<S: Storage> Strong<S> {
+    /// Returns what this node knows about the leader. It is cheap enough to call after every step.
+    #[must_use]
+    pub fn known_leadership(&self) -> KnownLeadership<'_> {
+        let raft = self.membership.replica().map(|replica| &replica.raft);
+        let voter = raft.filter(|raft| raft.log().configuration().may_vote(raft.id()));
+        match (self.requests.leader.node(), voter) {
+            // A voter whose election timeout has expired still forwards requests to the last leader.
+            (_, Some(raft)) if raft.leader().is_none() => KnownLeadership::Election,
+            (Some(leader), _) => KnownLeadership::Leader(leader, self.requests.leader.term()),
+            (None, Some(_)) => KnownLeadership::Election,
+            (None, None) => KnownLeadership::Unknown,
+        }
+    }
+
     /// Describes the corruption in this node's replica and its repair, or returns `None` if none is known.
     #[must_use]
     pub fn corruption(&self) -> Option<&str> {
@@ -105,7 +130,7 @@ impl<S: Storage> Strong<S> {
             group: group.map(|group| group.id),
             is_open: group.is_some_and(|group| group.is_open),
             closed: NotReady::of(self.context.layout()).map(|closed| closed.reason),
-            leader: leader.node().cloned(),
+            leader: leader.node().filter(|_| self.known_leadership() != KnownLeadership::Election).cloned(),
             term: leader.term(),
             requests: u64::try_from(self.requests.pending.count()).unwrap_or(u64::MAX),
             corruption: self.corruption().map(String::from),
@@ -123,8 +148,6 @@ impl<S: Storage> Strong<S> {
         };
         status.members = configuration.all().map(of).collect();
         status.joint_voters = configuration.joint_voters();
-        // A voter whose election timeout has expired still forwards requests to the last leader.
-        status.leader.take_if(|_| raft.leader().is_none() && configuration.may_vote(raft.id()));
         (status.member_id, status.leads, status.term) =
             (Some(raft.id()), replica.is_ready_leader(), raft.current_term());
         let is_decided = !configuration.is_joint() && raft.log().configuration_index() <= raft.commit_index();

@@ -4,6 +4,7 @@ pub(crate) mod audit;
 pub mod audit_chain;
 pub(crate) mod clocks;
 pub(crate) mod history;
+pub(crate) mod leaders;
 pub mod logging;
 pub(crate) mod metrics;
 pub(crate) mod spans;

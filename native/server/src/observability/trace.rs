@@ -1,4 +1,4 @@
-//! Turns the core's events into log lines: those for operators at `info`, the rest at `RUST_LOG=quorate=trace`. This is
+//! Turns the core's events into log lines: those for operators at `info` or above, the rest at `RUST_LOG=quorate=trace`. This is
 //! the only place where events become text.
 
 use std::collections::BTreeMap;
@@ -46,6 +46,7 @@ impl Membership {
             }
             kind => match line(kind) {
                 Some(Line::Info(text)) => tracing::info!("{text}"),
+                Some(Line::Warning(text)) => tracing::warn!("{text}"),
                 Some(Line::Error(text)) => tracing::error!("{text}"),
                 None => tracing::trace!(?event),
             },
@@ -193,6 +194,7 @@ pub(crate) fn log_peer_request(by: &NodeId, envelope: &Envelope) {
 #[derive(Debug, PartialEq, Eq)]
 enum Line {
     Info(String),
+    Warning(String),
     Error(String),
 }
 
@@ -203,6 +205,11 @@ fn line(kind: &EventKind) -> Option<Line> {
         EventKind::Bootstrapped { cluster } => format!("bootstrapped cluster {cluster}"),
         // A new address or tag is not a state transition.
         EventKind::MemberChanged { change } if change.kind == ChangeKind::Updated => return None,
+        EventKind::MemberChanged { change }
+            if change.kind == ChangeKind::Died && change.why != ChangeCause::Stopped =>
+        {
+            return Some(Line::Warning(transition(change)));
+        }
         EventKind::MemberChanged { change } => transition(change),
         EventKind::LayoutChanged { version, owners } => format!("layout {version}: {owners} owners"),
         EventKind::TwoLayouts { other, version } => {
@@ -314,7 +321,8 @@ mod tests {
             ),
         ] {
             let change = Change { node: node("node-2"), kind, incarnation: 1, by: node("node-1"), why };
-            assert_eq!(line(&EventKind::MemberChanged { change }), Some(Line::Info(expected.into())));
+            let level = if expected.starts_with("node-2 dead") { Line::Warning } else { Line::Info };
+            assert_eq!(line(&EventKind::MemberChanged { change }), Some(level(expected.into())));
         }
     }
 

@@ -94,6 +94,7 @@ use self::waiters::Waiters;
 use crate::config::Settings;
 use crate::discovery::{self, Registry};
 use crate::memory::Account;
+use crate::observability::leaders::LeaderLog;
 use crate::observability::metrics::Metrics;
 use crate::observability::spans::{self, Tracer};
 use crate::observability::watch::{Place, Viewer, Watch};
@@ -201,6 +202,7 @@ impl Runtime {
             evaluators.clone(),
             Waiters::new(pauses),
             event_sink.clone(),
+            LeaderLog::new(settings.raft.election_timeout),
         );
         pulses.extend(spawn("strong".into(), clock, store.clone(), machine, strong_inputs)?);
         let (left_sender, left) = shared::channel(false);

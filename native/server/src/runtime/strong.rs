@@ -24,6 +24,7 @@ use super::waiters::Waiters;
 use super::wake::send_or_block;
 use crate::epoch;
 use crate::memory::returned_bytes;
+use crate::observability::leaders::LeaderLog;
 use crate::observability::trace;
 use crate::process::memory::HandedOut;
 
@@ -43,6 +44,7 @@ pub(super) struct StrongMachine {
     /// Notified once another node can lead.
     stopping: Option<oneshot::Sender<()>>,
     log: trace::Data,
+    leaders: LeaderLog,
     /// The corruption that was logged last.
     corruption: Option<String>,
     witness: EventSink,
@@ -57,6 +59,7 @@ impl StrongMachine {
         evaluators: Arc<Evaluators>,
         waiters: Waiters,
         witness: EventSink,
+        leaders: LeaderLog,
     ) -> Self {
         if strong.storage_mut().enable_prefetch() {
             strong.enable_prefetch();
@@ -75,6 +78,7 @@ impl StrongMachine {
             evaluations,
             stopping,
             log,
+            leaders,
             corruption,
             witness,
             spans: PeerSpans::default(),
@@ -196,6 +200,7 @@ impl Machine for StrongMachine {
             // Proposes the effects in this turn, so that they share its fsync.
             due.add(self.step(now, Input::Timer));
         }
+        self.leaders.update(now, self.strong.known_leadership());
         if !self.evaluations.is_empty() {
             due.wake = Some(now);
         } else if is_backlogged {

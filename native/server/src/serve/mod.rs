@@ -261,6 +261,7 @@ pub async fn serve(
         None => None,
     };
     let redis_listeners = bind_redis(&mut settings, &server)?;
+    tracing::info!("starting Quorate {} (commit {})", crate::build::RELEASE, build.commit);
     let store = supervisor.keep_alive_during(open_store(&settings)).await?;
     let operations = OperationLog::open(settings.node_id.clone(), store.clone())?;
     let metrics = Arc::new(Metrics::new(build.commit, store.meters()));

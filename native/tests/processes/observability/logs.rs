@@ -6,7 +6,7 @@ use std::path::Path;
 
 use serde_json::{Value, json};
 
-use crate::support::{Node, TIMEOUT, eventually, wait_until, write_file};
+use crate::support::{Cluster, Node, TIMEOUT, eventually, wait_until, write_file};
 
 const WRITES: usize = 60;
 
@@ -90,4 +90,23 @@ fn the_journal_gets_priorities_and_no_timestamps() {
             assert!(is_good, "{line}");
         }
     }
+}
+
+#[test]
+fn an_outage_is_logged_at_a_level_that_an_operator_filters_for() {
+    let mut cluster = Cluster::start(3, &[]);
+    cluster.wait_voters();
+    let wait_line = |node: &Node, level: &str, text: &str| {
+        wait_until(text, || node.log().lines().any(|line| line.contains(level) && line.contains(text)));
+    };
+    wait_line(&cluster.nodes[0], " INFO ", concat!("starting Quorate ", env!("CARGO_PKG_VERSION")));
+    for node in &cluster.nodes {
+        wait_line(node, " INFO ", " is the Raft leader in term ");
+    }
+    cluster.nodes[1].kill();
+    cluster.nodes[2].kill();
+    wait_line(&cluster.nodes[0], " WARN ", "node-2 dead: ");
+    wait_line(&cluster.nodes[0], " ERROR ", "the strong keys have lost their quorum");
+    cluster.nodes[1].start(&[]);
+    wait_line(&cluster.nodes[0], " INFO ", "the strong keys have a quorum again");
 }
