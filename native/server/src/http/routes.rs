@@ -515,6 +515,8 @@ pub(crate) const ROUTES: &[Route] = &[
     .returns::<api::ReadinessResponse>(),
     reads("/metrics", Access::Read, || get(metrics::metrics), "Get this node's metrics in the Prometheus text format.")
         .content_type("text/plain"),
+    reads("/debug/pprof", Access::Admin, || get(profile::index), "List the available profiles.")
+        .content_type("text/plain"),
     reads("/debug/pprof/profile", Access::Admin, || get(profile::profile), "Record a CPU profile for `go tool pprof`.")
         .with(&[Parameter("seconds", Kind::Whole, "profile duration in seconds, 1 to 60; defaults to 10")])
         .content_type("application/octet-stream"),
@@ -628,6 +630,8 @@ fn router(app: Arc<App>) -> Router {
     ROUTES
         .iter()
         .fold(Router::new(), add)
+        // Go programs have their index at this spelling.
+        .route("/debug/pprof/", get(async || axum::response::Redirect::permanent("../pprof")))
         .fallback(super::unrouted)
         .method_not_allowed_fallback(super::method_not_allowed)
         .with_state(app)

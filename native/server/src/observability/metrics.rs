@@ -2,7 +2,7 @@
 //! contain keys, values or anything else that clients choose.
 
 use std::io::Write as _;
-use std::time::Duration;
+use std::time::{Duration, SystemTime};
 
 use prometheus::core::{Collector, Metric as _};
 use prometheus::proto::MetricFamily;
@@ -16,6 +16,7 @@ use quorate_core::transaction::StrongQuery;
 use quorate_core::view::{LATENCY_BOUNDS_US, LoadView};
 use quorate_storage::{LATENCY_BUCKETS, StoreMeters};
 
+use super::process_metrics;
 use super::trace::operation_text;
 
 /// The content type of the text format.
@@ -45,6 +46,7 @@ impl CachedSeries {
 #[derive(Debug)]
 pub(crate) struct Metrics {
     registry: Registry,
+    started_at: SystemTime,
     responses: IntCounterVec,
     requests: IntCounterVec,
     durations: HistogramVec,
@@ -255,6 +257,7 @@ impl Metrics {
             redis: RedisMeters::new(&names),
             looked_up: LookedUp::new(&names),
             registry: names.0,
+            started_at: SystemTime::now(),
         };
         metrics.initialise_at_zero();
         metrics
@@ -398,6 +401,7 @@ impl Metrics {
     pub(crate) fn text(&self) -> Vec<u8> {
         let mut families = self.registry.gather();
         families.extend(self.looked_up.without_samples());
+        families.extend(process_metrics::sample(self.started_at));
         families.sort_by(|one, other| one.name().cmp(other.name()));
         let mut text = Vec::new();
         for family in &families {

@@ -7,6 +7,7 @@ pub(crate) mod history;
 pub(crate) mod leaders;
 pub mod logging;
 pub(crate) mod metrics;
+mod process_metrics;
 pub(crate) mod spans;
 pub(crate) mod trace;
 pub(crate) mod watch;

@@ -42,6 +42,14 @@ fn a_request_has_the_same_id_in_every_log_and_in_the_response() {
 }
 
 #[test]
+fn the_index_lists_the_available_profiles() {
+    let cluster = Cluster::start(1, &["--storage", "memory"]);
+    let index = cluster.nodes[0].get("/debug/pprof");
+    assert!(index.status == 200 && String::from_utf8_lossy(&index.body).contains("/debug/pprof/profile"), "{index:?}");
+    assert_eq!(cluster.nodes[0].get("/debug/pprof/").header("location"), Some("../pprof"));
+}
+
+#[test]
 fn a_cpu_profile_contains_function_and_thread_names() {
     let cluster = Cluster::start(1, &["--storage", "memory"]);
     let node = &cluster.nodes[0];

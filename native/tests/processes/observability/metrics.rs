@@ -1,6 +1,7 @@
 //! Prometheus metrics: a valid text format, stable names and correct values.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::net::TcpStream;
 
 use crate::support::{Cluster, TIMEOUT, eventually, wait_until};
 use serde_json::json;
@@ -48,7 +49,7 @@ impl Scraped {
         };
         let is_word =
             |text: &str| text.bytes().all(|byte| byte.is_ascii_lowercase() || matches!(byte, b'_' | b'0'..=b'9'));
-        assert!(name.starts_with("quorate_") && is_word(name), "{line}");
+        assert!((name.starts_with("quorate_") || name.starts_with("process_")) && is_word(name), "{line}");
         for label in labels.split("\",").filter(|label| !label.is_empty()) {
             let (label, _) = label.split_once("=\"").expect("a label and its value");
             assert!(is_word(label), "{line}");
@@ -131,6 +132,20 @@ fn the_text_is_well_formed_and_every_metric_exists_from_the_start() {
     assert_eq!(scraped.value("quorate_layout_slices{state=\"synced\"}"), 64.0);
     let waiting = scraped.value("quorate_queue_length{thread=\"control\"}");
     assert!((0.0..4_096.0).contains(&waiting), "{waiting}");
+}
+
+#[test]
+fn the_process_reports_its_memory_cpu_time_and_open_files() {
+    let cluster = Cluster::start(1, &[]);
+    let node = &cluster.nodes[0];
+    let before = Scraped::of(node);
+    assert!((1e6..1e10).contains(&before.value("process_resident_memory_bytes")));
+    assert!(before.value("process_open_fds") < before.value("process_max_fds"));
+    let _connections: Vec<_> = (0..50).map(|_| TcpStream::connect(node.address()).expect("connects")).collect();
+    wait_until("the connections count", || {
+        Scraped::of(node).value("process_open_fds") >= before.value("process_open_fds") + 25.0
+    });
+    assert!(Scraped::of(node).value("process_cpu_seconds_total") > before.value("process_cpu_seconds_total"));
 }
 
 #[test]

@@ -1,4 +1,4 @@
-//! `/debug/pprof/profile`: a CPU profile from stack samples of all threads. The overhead is negligible while profiling,
+//! `/debug/pprof`: a CPU profile from stack samples of all threads. The overhead is negligible while profiling,
 //! and zero otherwise.
 
 mod encode;
@@ -24,6 +24,15 @@ const SECONDS_DEFAULT: u64 = 10;
 const SECONDS_MAX: u64 = 60;
 /// The libraries in which no samples are taken, because a thread there may hold a lock that stack unwinding needs.
 const NOT_WALKED: [&str; 4] = ["libc", "libgcc", "pthread", "vdso"];
+
+/// Lists the available profiles.
+pub(crate) async fn index() -> Response {
+    let text = format!(
+        "Profiles for `go tool pprof`:\n\n\
+         /debug/pprof/profile?seconds={SECONDS_DEFAULT}    CPU time of all threads, for 1 to {SECONDS_MAX} seconds\n"
+    );
+    response::typed("text/plain; charset=utf-8", text.into_bytes())
+}
 
 /// Profiles the process for the requested time, and responds in the pprof format.
 pub(crate) async fn profile(State(app): State<Arc<App>>, request: Request) -> Result<Response, ApiError> {
