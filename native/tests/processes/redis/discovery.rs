@@ -56,6 +56,9 @@ fn a_node_describes_its_commands_settings_and_clients() {
         ("CLIENT SETNAME", "-ERR wrong number of arguments for 'client|setname' command"),
         ("CLIENT TRACKING on", "-ERR unknown subcommand 'TRACKING'"),
         ("INFO cluster", r##""# Cluster\r\ncluster_enabled:1\r\n""##),
+        ("SELECT 3", "+OK"),
+        ("INFO cluster", r##""# Cluster\r\ncluster_enabled:0\r\n""##),
+        ("SELECT 0", "+OK"),
         ("WAIT 1 0", ":0"),
     ]);
     let listed = eventual(&cluster.nodes[0]).run("CLIENT LIST");

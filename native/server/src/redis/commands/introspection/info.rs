@@ -38,7 +38,7 @@ const SECTIONS: [(&str, Section); 10] = [
     ("CPU", |_, _| cpu().unwrap_or_default()),
     ("Commandstats", command_stats),
     ("Errorstats", error_stats),
-    ("Cluster", |_, _| lines([("cluster_enabled", 1)])),
+    ("Cluster", cluster),
 ];
 
 pub(super) async fn run(Call { service, session, args, .. }: Call<'_>) -> Result<Reply, Error> {
@@ -80,6 +80,12 @@ fn server(service: &Service, session: &Session) -> String {
         ("uptime_in_seconds", uptime_s.to_string()),
         ("uptime_in_days", (uptime_s / 86_400).to_string()),
     ])
+}
+
+/// Some tools switch to cluster mode when they see this, which has only database 0. A connection that has selected
+/// another one is no cluster client.
+fn cluster(_: &Service, session: &Session) -> String {
+    lines([("cluster_enabled", u8::from(session.database == 0))])
 }
 
 fn clients(service: &Service, session: &Session) -> String {
