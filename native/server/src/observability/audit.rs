@@ -55,7 +55,7 @@ impl AuditLog {
     pub(crate) fn record_hash(&self) {
         let next = self.chain.as_ref().map(|chain| locked(chain).next.clone());
         if let Some(Link { previous, number }) = next.filter(|next| next.number > 1) {
-            tracing::info!("the audit chain ends at seq {} with the hash {previous}", number - 1);
+            tracing::info!(target: logging::AUDIT_CHAIN, "the audit chain ends at seq {} with the hash {previous}", number - 1);
         }
     }
 

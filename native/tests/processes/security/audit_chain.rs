@@ -58,7 +58,9 @@ fn the_chain_continues_across_rotations_restarts_and_crashes() {
 fn the_first_changed_missing_or_reordered_line_is_named() {
     let root = tempfile::tempdir().expect("a directory");
     let log = write_file(&root, "audit", "");
-    let mut node = Node::started(root.path(), "a", &["--audit-log", &log, "--audit-chain"]);
+    let mut node = Node::new(root.path(), "a", &["--audit-log", &log, "--audit-chain"]);
+    node.log_filter = "warn";
+    node.start_and_wait(&[]);
     assert_eq!(verify(&root, &["audit"]), (0, "the log is empty\n".into()));
     write(&node, 6);
     node.terminate();

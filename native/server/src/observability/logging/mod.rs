@@ -22,6 +22,9 @@ pub(crate) use file::{LogFile, Unwritten};
 /// The filter if `RUST_LOG` is unset: `info` for Quorate, `warn` for libraries.
 const DEFAULT_FILTER: &str = "warn,quorate=info";
 
+/// The target of the audit chain's hashes. They are evidence, so only a filter that names this target hides them.
+pub(super) const AUDIT_CHAIN: &str = "quorate::audit_chain";
+
 /// The file of the main log, if it has one.
 static MAIN_FILE: OnceLock<Arc<LogFile>> = OnceLock::new();
 /// The other log files of this process.
@@ -61,7 +64,7 @@ impl Log {
             None => Destination::of_stderr(),
         };
         let wanted = env::var(EnvFilter::DEFAULT_ENV).ok().filter(|wanted| !wanted.is_empty());
-        let (filter, refused) = match wanted.map(EnvFilter::try_new) {
+        let (filter, refused) = match wanted.map(|wanted| EnvFilter::try_new(format!("{AUDIT_CHAIN}=info,{wanted}"))) {
             Some(Ok(filter)) => (filter, None),
             Some(Err(error)) => (EnvFilter::new(DEFAULT_FILTER), Some(error)),
             None => (EnvFilter::new(DEFAULT_FILTER), None),
