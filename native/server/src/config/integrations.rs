@@ -2,17 +2,22 @@
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
+use std::time::Duration;
 
+use hyper::HeaderMap;
 use quorate_core::broadcast::HEALTH;
 use quorate_core::id::EventName;
 
 use super::options::Options;
+use super::otel::{Sampler, TRACES_PATH};
 use super::remote::Remote;
 use super::urls::{DiscoveryService, HttpUrl, RegistryKind};
 use crate::text;
 
 /// The default of `--trace-sample-ratio`.
 const SAMPLE_RATIO: f64 = 0.01;
+/// The default of `OTEL_EXPORTER_OTLP_TIMEOUT`.
+const EXPORT_TIMEOUT: Duration = Duration::from_secs(10);
 
 #[derive(Clone, Debug)]
 pub(crate) struct Integrations {
@@ -33,7 +38,12 @@ pub(crate) struct JwtSettings {
 #[derive(Clone, Debug)]
 pub(crate) struct TracingSettings {
     pub(crate) collector: Remote,
-    pub(crate) sample_ratio: f64,
+    pub(crate) headers: HeaderMap,
+    pub(crate) is_compressed: bool,
+    pub(crate) timeout: Duration,
+    pub(crate) sampler: Sampler,
+    /// The resource attributes, which override the node's own.
+    pub(crate) attributes: BTreeMap<String, String>,
 }
 
 #[derive(Clone, Debug)]
@@ -65,7 +75,7 @@ impl Integrations {
         let jwt = options.jwt_keys_file.clone().zip(options.jwt_issuer.clone().zip(options.jwt_audience.clone()));
         Ok(Self {
             jwt: jwt.map(|(keys_file, (issuer, audience))| JwtSettings { keys_file, issuer, audience }),
-            tracing: options.otlp_endpoint.clone().map(|url| tracing(url, options)).transpose()?,
+            tracing: tracing(options)?,
             registry: discovery.map(|service| registry(service, options)).transpose()?.flatten(),
             query_handlers: query_handlers(options)?,
             audit_chain: options.audit_chain == Some(true),
@@ -88,7 +98,7 @@ fn check_requirements(options: &Options) -> Result<(), String> {
         (("--audit-chain", options.audit_chain == Some(true)), ("--audit-log", options.audit_log.is_some())),
         (
             ("--trace-sample-ratio", options.trace_sample_ratio.is_some()),
-            ("--otlp-endpoint", options.otlp_endpoint.is_some()),
+            ("--otlp-endpoint", options.otlp_endpoint.is_some() || options.otel.is_some()),
         ),
         (("--discovery-token-file", options.discovery_token_file.is_some()), registry),
         (("--discovery-tls-ca", options.discovery_tls_ca.is_some()), registry),
@@ -99,13 +109,35 @@ fn check_requirements(options: &Options) -> Result<(), String> {
     }
 }
 
-fn tracing(mut url: HttpUrl, options: &Options) -> Result<TracingSettings, String> {
+fn tracing(options: &Options) -> Result<Option<TracingSettings>, String> {
+    let otel = options.otel.clone().unwrap_or_default();
+    let url = match (options.otlp_endpoint.clone(), otel.endpoint) {
+        (Some(url), _) => traces_url(url)?,
+        (None, Some(url)) if otel.disabled_by.is_none() => url,
+        (None, _) => return Ok(None),
+    };
+    let collector = Remote::new(url, otel.certificate.as_deref())
+        .map_err(|error| format!("--otlp-endpoint or OTEL_EXPORTER_OTLP_CERTIFICATE: {error}"))?;
+    let sampler = match (options.trace_sample_ratio, otel.sampler) {
+        (None, Some(sampler)) => sampler,
+        (ratio, _) => Sampler { ratio: ratio.unwrap_or(SAMPLE_RATIO), is_parent_based: true },
+    };
+    Ok(Some(TracingSettings {
+        collector,
+        headers: otel.headers,
+        is_compressed: otel.is_compressed,
+        timeout: otel.timeout.unwrap_or(EXPORT_TIMEOUT),
+        sampler,
+        attributes: otel.attributes,
+    }))
+}
+
+fn traces_url(mut url: HttpUrl) -> Result<HttpUrl, String> {
     if url.target.contains('?') {
         return Err("--otlp-endpoint must not have a query: give the base URL, such as http://collector:4318".into());
     }
-    url.target = format!("{}/v1/traces", url.target.trim_end_matches('/').trim_end_matches("/v1/traces"));
-    let collector = Remote::new(url, None).map_err(|error| format!("--otlp-endpoint: {error}"))?;
-    Ok(TracingSettings { collector, sample_ratio: options.trace_sample_ratio.unwrap_or(SAMPLE_RATIO) })
+    url.target = format!("{}{TRACES_PATH}", url.target.trim_end_matches('/').trim_end_matches(TRACES_PATH));
+    Ok(url)
 }
 
 fn registry(service: &DiscoveryService, options: &Options) -> Result<Option<RegistrySettings>, String> {

@@ -3,6 +3,7 @@
 mod integrations;
 mod live;
 mod options;
+mod otel;
 mod pages;
 mod remote;
 mod settings;
@@ -11,10 +12,11 @@ mod units;
 mod urls;
 mod variables;
 
-pub(crate) use integrations::{JwtSettings, RegistrySettings};
+pub(crate) use integrations::{JwtSettings, RegistrySettings, TracingSettings};
 pub use live::{Running, Sources};
 pub use options::Options;
 pub(crate) use options::{LogFormat, PeerCompression, StorageCompression};
+pub(crate) use otel::Sampler;
 pub use pages::PageRights;
 pub(crate) use remote::Remote;
 pub(crate) use settings::TlsFiles;

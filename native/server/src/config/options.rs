@@ -11,6 +11,7 @@ use quorate_core::config::{Placement, Strategy};
 use quorate_core::id::{ClusterName, EventName, NodeId, Region, Zone};
 use quorate_storage::{Durability, StorageKind};
 
+use super::otel::Otel;
 use super::units::{
     DurationSetting, Endpoint, Origin, Size, Timeout, parse_bool, parse_durability, parse_endpoint, parse_ip,
     parse_ratio, parse_strategy, parse_tag,
@@ -279,6 +280,9 @@ pub struct Options {
     /// Application to which the payload of the query NAME is posted; its JSON body is this node's response. Repeatable
     #[arg(long, value_name = "NAME=URL", value_parser = parse_query_handler)]
     pub(crate) query_handler: Option<Vec<(EventName, HttpUrl)>>,
+    /// The `OTEL_` variables, which have no flags.
+    #[arg(skip)]
+    pub(crate) otel: Option<Otel>,
 }
 
 impl Options {
@@ -299,7 +303,13 @@ impl Options {
             ("insecure", self.insecure == Some(true), (self.tokens_file.is_some(), "with --tokens-file")),
         ];
         let ignored = rules.into_iter().filter(|(_, is_given, (holds, _))| *is_given && *holds);
-        ignored.map(|(flag, _, (_, condition))| format!("--{flag} has no effect {condition}"))
+        let otel = self
+            .otel
+            .as_ref()
+            .map(|otel| otel.warnings(self.otlp_endpoint.is_some(), self.trace_sample_ratio.is_some()));
+        ignored
+            .map(|(flag, _, (_, condition))| format!("--{flag} has no effect {condition}"))
+            .chain(otel.unwrap_or_default())
     }
 }
 
@@ -331,5 +341,5 @@ every_option! {
     allow_origin, dashboard_write, log_format, log_file, audit_log, redis_port, redis_eventual_port, cache_size,
     redis_standby_offset, region, peer_compression, discovery_token_file, discovery_tls_ca, raft_heartbeat_interval,
     raft_election_timeout, raft_log_size, strong_history, storage_compression, response_compression, jwt_keys_file,
-    jwt_issuer, jwt_audience, audit_chain, otlp_endpoint, trace_sample_ratio, query_handler,
+    jwt_issuer, jwt_audience, audit_chain, otlp_endpoint, trace_sample_ratio, query_handler, otel,
 }

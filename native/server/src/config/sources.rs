@@ -8,6 +8,7 @@ use clap::{CommandFactory, Parser};
 use toml::{Table, Value};
 
 use super::options::Options;
+use super::otel::Otel;
 use super::units::{list_items, parse_bool};
 use super::variables::{self, PREFIX, is_link_value, without_line_end};
 use crate::text;
@@ -88,6 +89,7 @@ pub fn from_environment(variables: impl IntoIterator<Item = (String, String)>) -
     let mut bootstrap = false;
     let place = |name: &str| PLAIN_VARIABLES.iter().position(|(plain, ..)| *plain == name);
     let mut variables: Vec<_> = variables.into_iter().collect();
+    let otel = Otel::of(&variables);
     variables.sort_by_key(|(name, _)| place(name));
     for (name, value) in variables {
         // Compose files and scripts use an empty value to mean "unset". Kubernetes sets a variable for each service,
@@ -113,7 +115,7 @@ pub fn from_environment(variables: impl IntoIterator<Item = (String, String)>) -
             prefixed = parse_all(&flag, &values).map_err(error)?.or(prefixed);
         }
     }
-    let mut options = prefixed.or(plain);
+    let mut options = Options { otel, ..prefixed.or(plain) };
     if bootstrap {
         // An explicitly empty list overrides any seeds in the file.
         options.seed_node = Some(Vec::new());

@@ -40,7 +40,7 @@ pub(super) fn is_link_value(value: &str) -> bool {
 }
 
 /// Returns true if Kubernetes or Docker has set this variable for a service.
-fn is_service_link(name: &str, value: &str, all: &[(String, String)]) -> bool {
+pub(super) fn is_service_link(name: &str, value: &str, all: &[(String, String)]) -> bool {
     let is_port_detail = |name: &str| {
         let words: Vec<&str> = name.split('_').collect();
         words

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::fs;
+use std::sync::atomic::{AtomicUsize, Ordering};
 
 use axum::http::StatusCode;
 use serde_json::{Value, json};
@@ -111,6 +112,39 @@ fn a_request_has_a_server_span_with_a_child_for_each_contacted_peer() {
     );
     let has = |bytes: &[u8]| collector.received.windows(bytes.len()).any(|part| part == bytes);
     assert!(!has(b"secret") && !has(&u128::from_str_radix(&unsampled, 16).expect("digits").to_be_bytes()));
+}
+
+#[test]
+fn the_standard_variables_configure_an_export_that_is_retried_until_it_succeeds() {
+    static REQUESTS: AtomicUsize = AtomicUsize::new(0);
+    let collector = Server::start(|_, _| match REQUESTS.fetch_add(1, Ordering::Relaxed) {
+        0 => Some((StatusCode::SERVICE_UNAVAILABLE, "sesame must wait".into())),
+        _ => Some((StatusCode::OK, "".into())),
+    });
+    let root = tempfile::tempdir().expect("a directory");
+    let mut node = Node::new(root.path(), "a", &[]);
+    let mut command = node.command(&[]);
+    command.envs([
+        ("OTEL_EXPORTER_OTLP_ENDPOINT", &*collector.url),
+        ("OTEL_EXPORTER_OTLP_HEADERS", "x-api-key=sesame"),
+        ("OTEL_SERVICE_NAME", "session-store"),
+        ("OTEL_TRACES_SAMPLER", "parentbased_always_off"),
+        ("OTEL_BSP_MAX_QUEUE_SIZE", "1"),
+    ]);
+    node.spawn(command);
+    node.wait_ready();
+    let parent = "00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01";
+    node.request("GET", "/api/v1/whoami", &[("traceparent", parent), ("tracestate", "vendor=kept")], b"");
+    for _ in 0..2 {
+        let (target, headers, body) = collector.requests.recv_timeout(TIMEOUT).expect("an export");
+        assert_eq!((&*target, headers["x-api-key"].as_bytes()), ("/v1/traces", &b"sesame"[..]));
+        let body = String::from_utf8_lossy(&body);
+        assert!(body.contains("session-store") && body.contains("vendor=kept"), "{body}");
+    }
+    node.wait_log("able to export spans");
+    node.wait_log("OTEL_BSP_MAX_QUEUE_SIZE is ignored");
+    assert!(node.log().contains("*** must wait") && !node.log().contains("sesame"), "{}", node.log());
+    assert_eq!(node.metric("quorate_spans_dropped_total"), 0);
 }
 
 #[test]

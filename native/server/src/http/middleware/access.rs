@@ -67,7 +67,7 @@ impl Gate {
     ) -> Response {
         let method = request.method().clone();
         let mut name = request_id::name(request.headers());
-        let trace = RequestTrace::start(self.app.runtime.tracer.as_ref(), &mut name);
+        let trace = RequestTrace::start(self.app.runtime.tracer.as_ref(), &mut name, request.headers());
         request.extensions_mut().insert(name);
         let cluster = request.headers().get(cluster_id::HEADER).cloned();
         let browser = event_source::is_event_source(&request).then(|| request.headers().get(ORIGIN).cloned());

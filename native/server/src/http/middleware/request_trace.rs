@@ -2,9 +2,10 @@
 
 use std::time::Duration;
 
-use hyper::{Method, StatusCode};
+use hyper::{HeaderMap, Method, StatusCode};
 use quorate_core::id::TraceId;
 
+use super::traceparent;
 use crate::epoch;
 use crate::observability::spans::{Attribute, Recording, ServerSpan, Tracer};
 use crate::observability::trace::{RequestName, Span};
@@ -13,23 +14,25 @@ use crate::observability::trace::{RequestName, Span};
 pub(super) struct RequestTrace {
     recording: Recording,
     span: Span,
+    trace_state: String,
     request_id: TraceId,
     start: Duration,
 }
 
 impl RequestTrace {
-    /// Starts the span if the request is sampled. The client's `traceparent` decides that, or else chance.
-    pub(super) fn start(tracer: Option<&Tracer>, name: &mut RequestName) -> Option<Self> {
-        let Some(tracer) = tracer else {
-            name.span.iter_mut().for_each(|span| span.is_sampled = false);
-            return None;
+    /// Starts the span if the request is sampled.
+    pub(super) fn start(tracer: Option<&Tracer>, name: &mut RequestName, headers: &HeaderMap) -> Option<Self> {
+        let recording = match &mut name.span {
+            Some(span) => {
+                let recording = tracer.and_then(|tracer| tracer.sample_child(*span));
+                span.is_sampled = recording.is_some();
+                recording?
+            }
+            None => tracer?.sample()?,
         };
-        let recording = match name.span {
-            Some(span) => span.is_sampled.then(|| tracer.record())?,
-            None => tracer.sample()?,
-        };
+        let trace_state = if name.span.is_some() { traceparent::state_of(headers) } else { String::new() };
         let span = *name.span.get_or_insert_with(Span::root);
-        Some(Self { recording, span, request_id: name.id, start: epoch::now() })
+        Some(Self { recording, span, trace_state, request_id: name.id, start: epoch::now() })
     }
 
     pub(super) fn recording(&self) -> Recording {
@@ -46,6 +49,13 @@ impl RequestTrace {
             ("quorate.request_id", Attribute::Text(self.request_id.to_string())),
         ];
         let has_failed = status.is_server_error();
-        self.recording.finish(ServerSpan { span: self.span, name, start: self.start, attributes, has_failed });
+        self.recording.finish(ServerSpan {
+            span: self.span,
+            trace_state: self.trace_state,
+            name,
+            start: self.start,
+            attributes,
+            has_failed,
+        });
     }
 }

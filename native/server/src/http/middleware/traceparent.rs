@@ -1,5 +1,5 @@
 //! The W3C Trace Context headers, which link a request to the traces of other services. A request carries
-//! `traceparent`, and its response `traceresponse`. This node sends no traced requests, so it ignores `tracestate`.
+//! `traceparent` and `tracestate`, and its response `traceresponse`.
 
 use hyper::HeaderMap;
 use hyper::header::{HeaderName, HeaderValue};
@@ -8,7 +8,12 @@ use quorate_core::id::TraceId;
 use crate::observability::trace::{Span, WholeTraceId};
 
 const PARENT: HeaderName = HeaderName::from_static("traceparent");
+const STATE: HeaderName = HeaderName::from_static("tracestate");
 const RESPONSE: &str = "traceresponse";
+
+/// The most bytes and entries of `tracestate` that a span keeps, as the specification allows.
+const STATE_BYTES_MAX: usize = 512;
+const STATE_ENTRIES_MAX: usize = 32;
 
 /// The supported version of the header. Others may have more fields at the end.
 const VERSION: &str = "00";
@@ -20,6 +25,21 @@ pub(crate) fn parent_of(headers: &HeaderMap) -> Option<Span> {
     let mut all = headers.get_all(PARENT).iter();
     let (one, None) = (all.next()?, all.next()) else { return None };
     parse(one.to_str().ok()?)
+}
+
+/// Returns the well-formed entries of all `tracestate` headers, without those that exceed the limits.
+pub(crate) fn state_of(headers: &HeaderMap) -> String {
+    let values = headers.get_all(STATE).iter().filter_map(|value| value.to_str().ok());
+    let is_entry =
+        |entry: &&str| entry.split_once('=').is_some_and(|(key, value)| !key.is_empty() && !value.is_empty());
+    let mut state = String::new();
+    for entry in values.flat_map(|value| value.split(',')).map(str::trim).filter(is_entry).take(STATE_ENTRIES_MAX) {
+        let separator = if state.is_empty() { "" } else { "," };
+        if state.len() + separator.len() + entry.len() <= STATE_BYTES_MAX {
+            state.extend([separator, entry]);
+        }
+    }
+    state
 }
 
 /// Adds the trace id and this node's span id to a response.
@@ -56,6 +76,15 @@ mod tests {
     use super::*;
 
     const TRACE: WholeTraceId = WholeTraceId(0x4bf9_2f35_77b3_4da6_a3ce_929d_0e0e_4736);
+
+    #[test]
+    fn tracestate_is_joined_and_bounded() {
+        let mut headers = HeaderMap::new();
+        for value in ["a=1, ,broken".to_owned(), format!("long={}", "x".repeat(STATE_BYTES_MAX)), "b=2".to_owned()] {
+            headers.append(STATE, HeaderValue::try_from(value).expect("text"));
+        }
+        assert_eq!(state_of(&headers), "a=1,b=2");
+    }
 
     #[test]
     fn traceparent_is_parsed_as_the_w3c_specifies() {

@@ -1,13 +1,16 @@
 //! Exports spans over OTLP/HTTP. They wait in a bounded queue, so that a slow collector delays no request.
 
 use std::collections::{BTreeMap, VecDeque};
+use std::io::Write as _;
 use std::ops::Range;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+use flate2::Compression;
+use flate2::write::GzEncoder;
 use hyper::Method;
-use hyper::header::CONTENT_TYPE;
-use opentelemetry_proto::tonic::collector::trace::v1::{ExportTraceServiceRequest, ExportTraceServiceResponse};
+use hyper::header::{CONTENT_ENCODING, CONTENT_TYPE};
+use opentelemetry_proto::tonic::collector::trace::v1::ExportTraceServiceRequest;
 use opentelemetry_proto::tonic::common::v1::any_value::Value;
 use opentelemetry_proto::tonic::common::v1::{AnyValue, InstrumentationScope, KeyValue};
 use opentelemetry_proto::tonic::resource::v1::Resource;
@@ -19,16 +22,22 @@ use prost::Message as _;
 use quorate_core::id::NodeId;
 use quorate_storage::locked;
 
-use super::{PeerSpan, ServerSpan, Span};
-use crate::config::{Remote, Settings};
+use super::outcome::{Outcome, PROTOBUF};
+use super::{PeerSpan, ServerSpan, Span, random};
+use crate::config::{Settings, TracingSettings};
+use crate::epoch;
 use crate::outbound::FailureLog;
 
-/// The most spans that wait for export. Each takes about 1 KiB.
+/// The most spans that wait for export, besides one batch. Each takes about 1 KiB.
 const QUEUE_MAX: usize = 8_192;
 /// The most spans in one request.
 const BATCH_MAX: usize = 1_024;
 const INTERVAL: Duration = Duration::from_millis(250);
-const TIMEOUT: Duration = Duration::from_secs(5);
+/// The first and the longest backoff after a failure. Jitter shortens each by up to half.
+const BACKOFF_MIN: Duration = Duration::from_secs(1);
+const BACKOFF_MAX: Duration = Duration::from_secs(30);
+/// Older spans are not retried, and no `Retry-After` delays an export for longer.
+const RETRY_FOR: Duration = Duration::from_mins(5);
 const RESPONSE_BYTES_MAX: usize = 64 * 1_024;
 
 /// The value of a span's attribute.
@@ -39,40 +48,54 @@ pub(crate) enum Attribute {
 
 #[derive(Debug)]
 pub(super) struct Exporter {
-    collector: Remote,
+    settings: TracingSettings,
     resource: Resource,
     queue: Mutex<VecDeque<OtlpSpan>>,
     /// Held during an export, so that the one at shutdown waits for it.
     exporting: tokio::sync::Mutex<()>,
     dropped: IntCounter,
     failures: FailureLog,
+    /// The warnings that come with accepted spans.
+    advice: FailureLog,
 }
 
 impl Exporter {
-    pub(super) fn start(collector: Remote, settings: &Settings, dropped: IntCounter) -> Arc<Self> {
-        let attributes = [
+    pub(super) fn start(tracing: TracingSettings, settings: &Settings, dropped: IntCounter) -> Arc<Self> {
+        let mut attributes = BTreeMap::from([
             ("service.name", "quorate"),
             ("service.version", env!("CARGO_PKG_VERSION")),
             ("service.instance.id", settings.node_id.as_str()),
             ("quorate.cluster", settings.core.cluster.name.as_str()),
-        ];
-        let attributes = attributes.map(|(name, text)| key_value((name, Attribute::Text(text.into())))).into();
+        ]);
+        attributes.extend(tracing.attributes.iter().map(|(name, text)| (name.as_str(), text.as_str())));
+        let attributes =
+            attributes.into_iter().map(|(name, text)| key_value((name, Attribute::Text(text.into())))).collect();
         let exporter = Arc::new(Self {
-            collector,
+            settings: tracing,
             resource: Resource { attributes, ..Resource::default() },
             queue: Mutex::default(),
             exporting: tokio::sync::Mutex::default(),
             dropped,
             failures: FailureLog::default(),
+            advice: FailureLog::default(),
         });
-        let running = exporter.clone();
-        tokio::spawn(async move {
-            loop {
-                tokio::time::sleep(INTERVAL).await;
-                running.flush().await;
-            }
-        });
+        tokio::spawn(exporter.clone().run());
         exporter
+    }
+
+    async fn run(self: Arc<Self>) {
+        let mut backoff = BACKOFF_MIN;
+        loop {
+            let delay = if let Some(retry_after) = self.flush().await {
+                let jittered = backoff.mul_f64(0.5 + 0.5 * (random() as f64 / u64::MAX as f64));
+                backoff = BACKOFF_MAX.min(2 * backoff);
+                jittered.max(retry_after.min(RETRY_FOR))
+            } else {
+                backoff = BACKOFF_MIN;
+                INTERVAL
+            };
+            tokio::time::sleep(delay).await;
+        }
     }
 
     /// Queues a request's span with a child for each peer, or drops them all.
@@ -81,16 +104,23 @@ impl Exporter {
         if queue.len() + peers.len() >= QUEUE_MAX {
             return self.dropped.inc_by(1 + peers.len() as u64);
         }
-        let ServerSpan { span, name, start, attributes, has_failed } = server;
+        let ServerSpan { span, trace_state, name, start, attributes, has_failed } = server;
         let attributes = attributes.into_iter().map(key_value).collect();
         let status = if has_failed { Some(failure("")) } else { None };
-        queue.push_back(OtlpSpan { name, attributes, status, ..otlp_span(span, SpanKind::Server, start..end) });
+        queue.push_back(OtlpSpan {
+            trace_state: trace_state.clone(),
+            name,
+            attributes,
+            status,
+            ..otlp_span(span, SpanKind::Server, start..end)
+        });
         queue.extend(peers.iter().map(|(node, peer)| {
             let attributes = [
                 ("quorate.peer", Attribute::Text(node.to_string())),
                 ("quorate.requests", Attribute::Number(peer.requests.into())),
             ];
             OtlpSpan {
+                trace_state: trace_state.clone(),
                 name: format!("{} {node}", peer.action),
                 attributes: attributes.map(key_value).into(),
                 status: peer.error.map(failure),
@@ -99,8 +129,8 @@ impl Exporter {
         }));
     }
 
-    /// Exports the queued spans. Those that the collector does not accept are dropped.
-    pub(super) async fn flush(&self) {
+    /// Exports the queued spans. If some have to be retried, returns the least delay that the collector asks for.
+    pub(super) async fn flush(&self) -> Option<Duration> {
         let _alone = self.exporting.lock().await;
         loop {
             let batch: Vec<_> = {
@@ -108,34 +138,71 @@ impl Exporter {
                 let count = queue.len().min(BATCH_MAX);
                 queue.drain(..count).collect()
             };
-            let count = batch.len() as u64;
+            let count = batch.len();
             if count == 0 {
-                return;
+                return None;
             }
-            let result = self.post(batch).await;
-            let dropped = match self.failures.note(format_args!("export spans to {}", self.collector.url), result) {
-                Some(rejected) => rejected.min(count),
-                None => count,
-            };
-            self.dropped.inc_by(dropped);
+            let retry_after = self.export(batch).await;
             // Waiting for more makes fewer requests.
-            if count < BATCH_MAX as u64 {
-                return;
+            if retry_after.is_some() || count < BATCH_MAX {
+                return retry_after;
             }
         }
     }
 
-    /// Returns the number of spans that the collector has rejected.
-    async fn post(&self, spans: Vec<OtlpSpan>) -> Result<u64, String> {
+    async fn export(&self, spans: Vec<OtlpSpan>) -> Option<Duration> {
+        let count = spans.len() as u64;
         let scope = Some(InstrumentationScope { name: "quorate".into(), ..InstrumentationScope::default() });
         let scope_spans = vec![ScopeSpans { scope, spans, ..ScopeSpans::default() }];
         let spans = ResourceSpans { resource: Some(self.resource.clone()), scope_spans, ..ResourceSpans::default() };
-        let body = ExportTraceServiceRequest { resource_spans: vec![spans] }.encode_to_vec();
-        let request = self.collector.request(Method::POST, &self.collector.url.target);
-        let request = request.header(CONTENT_TYPE, "application/x-protobuf");
-        let response = self.collector.send(request, body.into(), TIMEOUT, RESPONSE_BYTES_MAX).await?;
-        let partial = ExportTraceServiceResponse::decode(response).ok().and_then(|response| response.partial_success);
-        Ok(partial.map_or(0, |partial| partial.rejected_spans.unsigned_abs()))
+        let message = ExportTraceServiceRequest { resource_spans: vec![spans] };
+        let url = &self.settings.collector.url;
+        let (result, retry_after) = match self.post(message.encode_to_vec(), count).await {
+            Outcome::Accepted { warning } => {
+                if let Some(warning) = warning {
+                    self.advice.warn(&format!("the collector {url} warns: {warning}"));
+                }
+                (Ok(()), None)
+            }
+            Outcome::Rejected { spans, cause } => {
+                self.dropped.inc_by(spans);
+                (Err(cause), None)
+            }
+            Outcome::Retry { after, cause } => {
+                self.put_back(message);
+                (Err(cause), Some(after))
+            }
+        };
+        self.failures.note(format_args!("export spans to {url}"), result);
+        retry_after
+    }
+
+    async fn post(&self, mut body: Vec<u8>, spans: u64) -> Outcome {
+        let TracingSettings { collector, headers, timeout, is_compressed, .. } = &self.settings;
+        let mut request = collector.request(Method::POST, &collector.url.target).header(CONTENT_TYPE, PROTOBUF);
+        if let Some(all) = request.headers_mut() {
+            all.extend(headers.clone());
+        }
+        if *is_compressed {
+            let mut encoder = GzEncoder::new(Vec::new(), Compression::fast());
+            body = encoder.write_all(&body).and_then(|()| encoder.finish()).expect("writing to memory cannot fail");
+            request = request.header(CONTENT_ENCODING, "gzip");
+        }
+        match collector.fetch(request, body.into(), *timeout, RESPONSE_BYTES_MAX).await {
+            Ok(response) => Outcome::of(&response, spans, headers),
+            Err(cause) => Outcome::Retry { after: Duration::ZERO, cause },
+        }
+    }
+
+    /// Returns the spans of a failed export to the front of the queue, and drops all that are too old.
+    fn put_back(&self, message: ExportTraceServiceRequest) {
+        let scopes = message.resource_spans.into_iter().flat_map(|resource| resource.scope_spans);
+        let oldest = epoch::now().saturating_sub(RETRY_FOR);
+        let mut queue = locked(&self.queue);
+        scopes.flat_map(|scope| scope.spans).rev().for_each(|span| queue.push_front(span));
+        let before = queue.len();
+        queue.retain(|span| Duration::from_nanos(span.end_time_unix_nano) >= oldest);
+        self.dropped.inc_by((before - queue.len()) as u64);
     }
 }
 

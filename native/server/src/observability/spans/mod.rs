@@ -2,6 +2,7 @@
 //! queued for export once the last of them has dropped it. They never hold keys, values or tokens.
 
 mod export;
+mod outcome;
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
@@ -16,7 +17,7 @@ pub(crate) use self::export::Attribute;
 use self::export::Exporter;
 use super::metrics::Metrics;
 use super::trace::{Span, WholeTraceId};
-use crate::config::Settings;
+use crate::config::{Sampler, Settings};
 use crate::epoch;
 
 tokio::task_local! {
@@ -58,7 +59,7 @@ impl Span {
 /// Samples requests, and exports their spans.
 #[derive(Debug)]
 pub(crate) struct Tracer {
-    sample_ratio: f64,
+    sampler: Sampler,
     exporter: Arc<Exporter>,
 }
 
@@ -66,20 +67,32 @@ impl Tracer {
     /// Starts to export, if the settings name a collector. Must be called inside a tokio runtime.
     pub(crate) fn start(settings: &Settings, metrics: &Metrics) -> Option<Self> {
         let tracing = settings.integrations.tracing.as_ref()?;
-        let exporter = Exporter::start(tracing.collector.clone(), settings, metrics.spans_dropped.clone());
-        Some(Self { sample_ratio: tracing.sample_ratio, exporter })
+        let exporter = Exporter::start(tracing.clone(), settings, metrics.spans_dropped.clone());
+        Some(Self { sampler: tracing.sampler, exporter })
     }
 
     /// Returns a recording for the configured share of calls.
     pub(crate) fn sample(&self) -> Option<Recording> {
-        (random() as f64 <= self.sample_ratio * u64::MAX as f64).then(|| self.record())
+        (random() as f64 <= self.sampler.ratio * u64::MAX as f64).then(|| self.record())
     }
 
-    pub(crate) fn record(&self) -> Recording {
+    /// Returns a recording if a span that continues a client's trace is sampled.
+    pub(crate) fn sample_child(&self, span: Span) -> Option<Recording> {
+        let is_sampled = if self.sampler.is_parent_based {
+            span.is_sampled
+        } else {
+            // The last 56 bits of a trace ID are random. All services with the same ratio then keep the same traces.
+            let range = 1_u128 << 56;
+            span.trace.0 % range >= range - (self.sampler.ratio * range as f64) as u128
+        };
+        is_sampled.then(|| self.record())
+    }
+
+    fn record(&self) -> Recording {
         Recording(Arc::new(Recorded { exporter: self.exporter.clone(), state: Mutex::default() }))
     }
 
-    /// Exports the queued spans.
+    /// Makes a last attempt to export the queued spans.
     pub(crate) async fn flush(&self) {
         self.exporter.flush().await;
     }
@@ -88,6 +101,8 @@ impl Tracer {
 /// The span of an HTTP request or a Redis command.
 pub(crate) struct ServerSpan {
     pub(crate) span: Span,
+    /// The `tracestate` of the client, or empty.
+    pub(crate) trace_state: String,
     pub(crate) name: String,
     /// The time since the Unix epoch.
     pub(crate) start: Duration,

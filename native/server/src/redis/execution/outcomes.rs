@@ -31,7 +31,14 @@ fn add_spans(recording: &Recording, session: &Session, labels: &[Label], mut res
                 [("db.operation.name", &*name), ("quorate.keyspace", session.port.name()), ("quorate.result", result)];
             let attributes = texts.map(|(name, text)| (name, Attribute::Text(text.into()))).into();
             let has_failed = matches!(result, "unavailable" | "unknown");
-            recording.finish(ServerSpan { span: Span::root(), name, start, attributes, has_failed });
+            recording.finish(ServerSpan {
+                span: Span::root(),
+                trace_state: String::new(),
+                name,
+                start,
+                attributes,
+                has_failed,
+            });
         }
         responses = skip(responses);
     }
