@@ -31,7 +31,7 @@ pub(crate) struct Props {
 #[component]
 pub(crate) fn NodesPage(Props { session, health, node }: &Props) -> Html {
     let Some(report) = &health.report.value else {
-        return html! { <p class="callout" role="status">{&health.assessment.headline}</p> };
+        return html! { <p class="callout" role="status">{health.diagnosis().err()}</p> };
     };
     html! {<>
         {stale_notice(health)}
