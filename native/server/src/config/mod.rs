@@ -2,6 +2,7 @@
 
 mod integrations;
 mod live;
+mod local_node;
 mod options;
 mod otel;
 mod pages;
@@ -14,6 +15,7 @@ mod variables;
 
 pub(crate) use integrations::{JwtSettings, RegistrySettings, TracingSettings};
 pub use live::{Running, Sources};
+pub use local_node::local_endpoints;
 pub use options::Options;
 pub(crate) use options::{LogFormat, PeerCompression, StorageCompression};
 pub(crate) use otel::Sampler;

@@ -1,7 +1,7 @@
 //! The options of `quorate serve`. Flags, environment variables and the configuration file share one parser, and so the
 //! same rules and error messages. Defaults are applied in `settings`.
 
-use std::net::IpAddr;
+use std::net::{IpAddr, Ipv4Addr};
 use std::path::PathBuf;
 
 use clap::builder::NonEmptyStringValueParser;
@@ -13,10 +13,13 @@ use quorate_storage::{Durability, StorageKind};
 
 use super::otel::Otel;
 use super::units::{
-    DurationSetting, Endpoint, Origin, Size, Timeout, parse_bool, parse_durability, parse_endpoint, parse_ip,
-    parse_ratio, parse_strategy, parse_tag,
+    DurationSetting, Endpoint, Origin, Size, Timeout, parse_bool, parse_durability, parse_endpoint, parse_interval,
+    parse_ip, parse_ratio, parse_strategy, parse_tag,
 };
 use super::urls::{DiscoveryService, HttpUrl, parse_query_handler};
+
+pub(super) const DEFAULT_LISTEN: IpAddr = IpAddr::V4(Ipv4Addr::LOCALHOST);
+pub(super) const DEFAULT_PORT: u16 = 8080;
 
 /// Returns the parser of `--storage`, which also describes each value in the help.
 fn storage_kinds() -> impl TypedValueParser<Value = StorageKind> {
@@ -98,8 +101,8 @@ pub struct Options {
     /// directory, or bootstraps a new one
     #[arg(long, alias = "seed-nodes", value_name = "HOST:PORT,..", value_delimiter = ',', value_parser = parse_endpoint)]
     pub(crate) seed_node: Option<Vec<Endpoint>>,
-    /// Where to look up the members of the cluster: dns://NAME:PORT, or a registry in which
-    /// nodes register themselves, consul://HOST:PORT/NAME or etcd://HOST:PORT/NAME
+    /// Where to look up the members of the cluster: dns://NAME:PORT, where PORT defaults to --port, or a registry in
+    /// which nodes register themselves, consul://HOST:PORT/NAME or etcd://HOST:PORT/NAME
     #[arg(long, value_name = "URL")]
     pub(crate) discovery_service: Option<DiscoveryService>,
     /// File with the registry's credentials: an ACL token for Consul; USER:PASSWORD or a token for etcd
@@ -116,7 +119,7 @@ pub struct Options {
     /// Name of the cluster; nodes with another cluster name are rejected [default: quorate]
     #[arg(long, value_name = "NAME")]
     pub(crate) cluster: Option<ClusterName>,
-    /// Number of replicas of each key, N; the same on every node until `layout apply` changes it [default: 3]
+    /// Number of replicas of each key, N, 1 to 16; the same on every node until `layout apply` changes it [default: 3]
     #[arg(long, value_name = "N")]
     pub(crate) replication_factor: Option<u8>,
     /// Replicas that must respond to a read, R; the same on every node until `layout apply` changes it
@@ -127,7 +130,8 @@ pub struct Options {
     /// [default: 2, or N if that is less]
     #[arg(long, value_name = "W")]
     pub(crate) write_quorum: Option<u8>,
-    /// Placement of nodes on the hash ring, tokens:K or partitions:K; the same on every node [default: tokens:150]
+    /// Placement of nodes on the hash ring, tokens:K or partitions:K, with K from 1 to 1024 and a power of two for
+    /// partitions; the same on every node [default: tokens:150]
     #[arg(long)]
     pub(crate) placement: Option<Placement>,
     /// Conflict resolution for keys that start with PREFIX: siblings, or lww (last write wins; concurrent writes are
@@ -156,12 +160,13 @@ pub struct Options {
     #[arg(long, value_name = "BOOL", value_parser = parse_bool)]
     pub(crate) gossip: Option<bool>,
     /// Interval between gossip rounds [default: 200ms]
-    #[arg(long, value_name = "DURATION")]
+    #[arg(long, value_name = "DURATION", value_parser = parse_interval)]
     pub(crate) gossip_interval: Option<DurationSetting>,
     /// Interval between probes of the failure detector [default: 600ms]
     #[arg(long, value_name = "DURATION")]
     pub(crate) probe_interval: Option<DurationSetting>,
-    /// Timeout of a direct probe, after which other members probe indirectly [default: 300ms]
+    /// Timeout of a direct probe, after which other members probe indirectly; shorter than --probe-interval
+    /// [default: 300ms]
     #[arg(long, value_name = "DURATION")]
     pub(crate) probe_timeout: Option<DurationSetting>,
     /// Minimum suspicion timeout, in probe intervals, for clusters of up to 100 members; 1 to 100 [default: 6]

@@ -1,7 +1,7 @@
 //! A node's settings: the merged options, with defaults applied, validated against each other.
 
 use std::collections::BTreeMap;
-use std::net::{IpAddr, Ipv4Addr, SocketAddr, ToSocketAddrs};
+use std::net::{IpAddr, SocketAddr, ToSocketAddrs};
 use std::num::{NonZeroU8, NonZeroU16};
 use std::path::PathBuf;
 
@@ -15,7 +15,7 @@ use quorate_core::raft::{RaftSettings, RaftSettingsError};
 use quorate_storage::{CacheSize, Durability, StorageKind};
 
 use super::integrations::Integrations;
-use super::options::{LogFormat, Options, PeerCompression, StorageCompression};
+use super::options::{DEFAULT_LISTEN, DEFAULT_PORT, LogFormat, Options, PeerCompression, StorageCompression};
 use super::pages::PageRights;
 use super::units::{DurationSetting, Origin, Timeout};
 use super::urls::DiscoveryService;
@@ -188,8 +188,8 @@ impl Settings {
     /// # Errors
     /// [`SettingsError`], which names the option to change.
     pub fn new(options: Options) -> Result<Self, SettingsError> {
-        let port = options.port.unwrap_or(8080);
-        let ip = options.listen.unwrap_or(IpAddr::V4(Ipv4Addr::LOCALHOST));
+        let port = options.port.unwrap_or(DEFAULT_PORT);
+        let ip = options.listen.unwrap_or(DEFAULT_LISTEN);
         if !ip.is_loopback() && options.tokens_file.is_none() && options.insecure != Some(true) {
             return Err(SettingsError::Exposed(ip));
         }
@@ -210,6 +210,7 @@ impl Settings {
         let given = options.seed_node.clone().unwrap_or_default();
         // An explicitly empty seed list also disables discovery.
         let discovery = options.discovery_service.clone().filter(|_| options.seed_node != Some(Vec::new()));
+        let discovery = discovery.map(|service| service.with_default_port(port));
         if !gossip && (!given.is_empty() || discovery.is_some()) {
             return Err(SettingsError::SeedsWithoutGossip);
         }
@@ -250,6 +251,12 @@ impl Settings {
             discovery,
             gossip,
         })
+    }
+
+    /// Returns these settings with the log on standard error.
+    #[must_use]
+    pub fn without_log_file(&self) -> Self {
+        Self { log_file: None, ..self.clone() }
     }
 
     /// Returns the shares of the client memory.
@@ -503,6 +510,11 @@ mod tests {
         let service = || "dns://localhost:8080".parse().ok();
         let found = settings(|options| options.discovery_service = service()).expect("good");
         assert_eq!(found.discovery, service());
+        let without_port = settings(|options| {
+            options.discovery_service = "dns://localhost".parse().ok();
+            options.port = Some(81);
+        });
+        assert_eq!(without_port.expect("good").discovery.expect("is set").address().as_str(), "localhost:81");
         let bootstrap = settings(|options| {
             options.discovery_service = service();
             options.seed_node = Some(Vec::new());

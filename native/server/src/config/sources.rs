@@ -169,10 +169,10 @@ pub fn from_file(path: &Path) -> Result<Options, SourceError> {
         if !names.contains(&flag) {
             return Err(error(format!("unknown key; the valid keys are {}", names.join(", "))));
         }
-        // Each entry of a table or list becomes a separate flag.
+        // Each entry of a table or list becomes a separate flag, so an empty one sets nothing.
         let entries = match &value {
             Value::Table(table) => tags(table),
-            Value::Array(items) if !items.is_empty() => items.iter().map(flag_value).collect(),
+            Value::Array(items) => items.iter().map(flag_value).collect(),
             value => flag_value(value).map(|text| vec![text]),
         };
         options = entries.and_then(|entries| parse_all(&flag, &entries)).map_err(error)?.or(options);
@@ -217,10 +217,9 @@ fn flag_value(value: &Value) -> Result<String, String> {
             let texts: Result<Vec<_>, _> = items.iter().map(flag_value).collect();
             texts.map(|texts| texts.join(","))
         }
-        Value::Table(_) => Ok(String::new()),
-        Value::Float(number) if number.fract() == 0.0 => Ok(number.to_string()),
-        Value::Float(number) => Err(format!("{number} is not a string, an integer or a list")),
-        Value::Datetime(date) => Err(format!("{date} is not a string, an integer or a list")),
+        Value::Float(number) => Ok(number.to_string()),
+        Value::Datetime(date) => Ok(date.to_string()),
+        Value::Table(_) => Err("a table cannot be a value; put a name that has a dot in quotes".into()),
     }
 }
 
@@ -410,6 +409,7 @@ mod tests {
             (failed(file("prot = 1")), vec!["quorate.toml", "prot", "port"]),
             (failed(file("port = 1.5")), vec!["quorate.toml", "port", "1.5"]),
             (failed(file("port = 'x'")), vec!["quorate.toml", "port", "'x'"]),
+            (failed(file("[tag]\nrack.row = 7")), vec!["quorate.toml", "tag", "in quotes"]),
             (failed(file("port")), vec!["quorate.toml", "not TOML"]),
         ] {
             for part in parts {

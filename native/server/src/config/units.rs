@@ -56,8 +56,8 @@ pub enum UnitError {
     Endpoint,
     /// Not a discovery service.
     #[error(
-        "a discovery service is dns://NAME:PORT, consul://HOST:PORT/NAME or etcd://HOST:PORT/NAME, with a NAME of A-Z \
-         a-z 0-9 . _ -, for example consul://127.0.0.1:8500/quorate"
+        "a discovery service is dns://NAME, dns://NAME:PORT, consul://HOST:PORT/NAME or etcd://HOST:PORT/NAME, with \
+         a NAME of A-Z a-z 0-9 . _ -, for example consul://127.0.0.1:8500/quorate"
     )]
     Discovery,
     /// Not an origin.
@@ -208,6 +208,14 @@ pub(super) fn parse_bool(text: &str) -> Result<bool, String> {
     }
 }
 
+/// Parses a duration that is not zero.
+pub(super) fn parse_interval(text: &str) -> Result<DurationSetting, String> {
+    match text.parse::<DurationSetting>() {
+        Ok(interval) if interval.0.is_zero() => Err("an interval must be above zero".into()),
+        parsed => parsed.map_err(|error| error.to_string()),
+    }
+}
+
 /// Parses a number from 0 to 1.
 pub(super) fn parse_ratio(text: &str) -> Result<f64, String> {
     let ratio = text.parse().ok().filter(|ratio| (0.0..=1.0).contains(ratio));
@@ -315,9 +323,14 @@ mod tests {
 
     #[test]
     fn a_discovery_service_is_a_name_and_a_port_in_the_dns() {
-        let address = |text: &str| text.parse::<DiscoveryService>().map(|service| service.address().to_string());
+        let address = |text: &str| {
+            text.parse::<DiscoveryService>().map(|service| service.with_default_port(81).address().to_string())
+        };
         assert_eq!(address("dns://quorate.svc:8080"), Ok("quorate.svc:8080".into()));
-        for text in ["quorate.svc:8080", "dns://quorate.svc", "dns://", "http://quorate.svc:8080"] {
+        for text in ["dns://quorate.svc", "dns://quorate.svc/", "dns:///quorate.svc"] {
+            assert_eq!(address(text), Ok("quorate.svc:81".into()), "{text}");
+        }
+        for text in ["quorate.svc:8080", "dns://a:", "dns://a:0", "dns://", "etcd://a/b", "http://quorate.svc:8080"] {
             assert_eq!(address(text), Err(UnitError::Discovery), "{text}");
         }
     }

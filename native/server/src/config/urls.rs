@@ -63,10 +63,23 @@ pub(crate) enum RegistryKind {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct DiscoveryService {
     address: Address,
+    /// False for a DNS name alone, whose port in `address` is a placeholder.
+    has_port: bool,
     pub(crate) registry: Option<(RegistryKind, String)>,
 }
 
 impl DiscoveryService {
+    /// Gives a DNS name without a port this one.
+    pub(super) fn with_default_port(mut self, port: u16) -> Self {
+        if !self.has_port
+            && let Some((host, _)) = self.address.as_str().rsplit_once(':')
+            && let Ok(address) = Address::new(&format!("{host}:{port}"))
+        {
+            self.address = address;
+        }
+        self
+    }
+
     /// Returns the host and port.
     #[must_use]
     pub(crate) const fn address(&self) -> &Address {
@@ -89,12 +102,14 @@ impl FromStr for DiscoveryService {
         };
         let (scheme, rest) = text.split_once("://").ok_or(UnitError::Discovery)?;
         let (address, registry) = match (scheme, rest.trim_end_matches('/').split_once('/')) {
-            ("dns", _) => (rest, None),
+            ("dns", _) => (rest.trim_matches('/'), None),
             ("consul", Some((address, name))) if is_name(name) => (address, Some((RegistryKind::Consul, name.into()))),
             ("etcd", Some((address, name))) if is_name(name) => (address, Some((RegistryKind::Etcd, name.into()))),
             _ => return Err(UnitError::Discovery),
         };
-        address.parse().map(|Endpoint(address)| Self { address, registry }).map_err(|_| UnitError::Discovery)
+        let has_port = registry.is_some() || address.contains(':');
+        let endpoint = if has_port { address.parse() } else { format!("{address}:{}", u16::MAX).parse() };
+        endpoint.map(|Endpoint(address)| Self { address, has_port, registry }).map_err(|_| UnitError::Discovery)
     }
 }
 

@@ -3,19 +3,21 @@
 use std::ffi::OsStr;
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::sync::{Arc, OnceLock};
+use std::sync::{Arc, LazyLock, OnceLock};
 
 use clap::Args;
 use clap::builder::{PathBufValueParser, TypedValueParser};
 use hyper::Method;
 use quorate_client::transport::{Access, Call, ClusterPin, ConnectionError, PROBE, Response, Streamed, first_success};
 use quorate_client::{Client, ClientOptions, ErrorKind};
-use quorate_server::config::{Endpoint, list_items, parse_endpoint, path_without_line_end};
+use quorate_server::config::{Endpoint, list_items, local_endpoints, parse_endpoint, path_without_line_end};
 use quorate_server::security::tls::TlsClient;
 use quorate_server::security::tokens;
 use quorate_server::text;
 
 use super::error::ClientError;
+
+static DEFAULT_ENDPOINT: LazyLock<String> = LazyLock::new(local_endpoints);
 
 /// The flags common to all client commands: endpoints, credentials and output format.
 #[derive(Args, Clone, Debug)]
@@ -27,7 +29,7 @@ pub(crate) struct ClientArguments {
         hide_env_values = true,
         value_name = "HOST:PORT",
         value_parser = parse_endpoints,
-        default_value = "127.0.0.1:8080"
+        default_value = DEFAULT_ENDPOINT.as_str()
     )]
     endpoint: Vec<EndpointList>,
     /// Access token; prefer the environment variable, which other users of the machine cannot read
