@@ -439,6 +439,17 @@ tests:
         exp_samples: [{ labels: '{alertname="QuorateRegionClockSkew", region="us"}', value: 1 }]
       - { expr: ALERTS, eval_time: 20m, exp_samples: [] }
 
+  - name: a certificate becomes due at 10m, and is renewed at 30m
+    interval: 1m
+    input_series:
+      - { series: 'quorate_warnings{instance="a", code="certificate_expiring"}', values: "0x9 1x19 0x10" }
+    promql_expr_test:
+      - { expr: ALERTS, eval_time: 9m, exp_samples: [] }
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 20m
+        exp_samples: [{ labels: '{alertname="QuorateCertificateExpiring"}', value: 1 }]
+      - { expr: ALERTS, eval_time: 35m, exp_samples: [] }
+
   - name: keys with many siblings, as Prometheus 3 stores their bucket
     interval: 1m
     input_series:

@@ -30,6 +30,15 @@ groups:
           description: "The response of /ready shows what the node is waiting for. Do not stop another node meanwhile."
           manual: docs/monitoring.md#readiness
 
+      - alert: QuorateCertificateExpiring
+        expr: quorate_warnings{code=~"certificate_expiring|certificate_expired"} > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "A certificate of {{ $labels.instance }} expires soon, or has expired"
+          description: "`quorate status` names it and its date. Renew it; the node reloads its TLS files without a restart."
+          manual: docs/security.md#expiry
+
       - alert: QuorateForeignSeeds
         expr: quorate_foreign_seeds > 0
         for: 1m

@@ -42,6 +42,10 @@ impl NodeWarning {
     pub const DISK_HUNG: &str = "disk_hung";
     /// The node's clock differs from those of its region.
     pub const CLOCK_SKEW: &str = "clock_skew";
+    /// The node's certificate or its CA expires soon, or the CA has expired.
+    pub const CERTIFICATE_EXPIRING: &str = "certificate_expiring";
+    /// The node's certificate has expired, or is not valid yet.
+    pub const CERTIFICATE_EXPIRED: &str = "certificate_expired";
     /// The cluster's layout overrides one of the node's settings.
     pub const SETTING_NOT_APPLIED: &str = "setting_not_applied";
 
@@ -54,12 +58,13 @@ impl NodeWarning {
     /// Returns true if the node fails requests because of it.
     #[must_use]
     pub fn is_failure(&self) -> bool {
-        [Self::DUPLICATE_NODE, Self::KEYS_UNAVAILABLE, Self::DISK_FULL, Self::DISK_HUNG].contains(&self.code.as_str())
+        [Self::DUPLICATE_NODE, Self::KEYS_UNAVAILABLE, Self::DISK_FULL, Self::DISK_HUNG, Self::CERTIFICATE_EXPIRED]
+            .contains(&self.code.as_str())
     }
 
     /// Returns true if it makes the cluster's health `degraded`.
     #[must_use]
     pub fn degrades_health(&self) -> bool {
-        self.code != Self::SETTING_NOT_APPLIED
+        self.code != Self::SETTING_NOT_APPLIED && self.code != Self::CERTIFICATE_EXPIRING
     }
 }

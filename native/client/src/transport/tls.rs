@@ -8,7 +8,7 @@ use encoding_rs::UTF_8;
 use rustls::crypto::{CryptoProvider, ring};
 use rustls::pki_types::pem::{self, PemObject as _};
 use rustls::pki_types::{CertificateDer, ServerName};
-use rustls::{ClientConfig, RootCertStore};
+use rustls::{CertificateError, ClientConfig, RootCertStore};
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio_rustls::TlsConnector;
 
@@ -70,8 +70,53 @@ impl TlsClient {
         let host = address.rsplit_once(':').map_or(address, |(host, _)| host);
         let name = ServerName::try_from(plain_host(host)).map_err(io::Error::other)?;
         let connector = self.0.read().unwrap_or_else(PoisonError::into_inner).clone();
-        Ok(Box::new(connector.connect(name, stream).await?))
+        Ok(Box::new(connector.connect(name, stream).await.map_err(explained)?))
     }
+}
+
+fn explained(error: io::Error) -> io::Error {
+    match error.get_ref().and_then(|inner| inner.downcast_ref::<rustls::Error>()) {
+        Some(rustls::Error::InvalidCertificate(fault)) => {
+            io::Error::new(error.kind(), format!("invalid peer certificate: {}", describe(fault)))
+        }
+        _ => error,
+    }
+}
+
+/// Describes the fault of a certificate. Unlike its own text, the result has no current time, so that a repeated failure
+/// is logged once.
+#[must_use]
+pub fn describe(fault: &CertificateError) -> String {
+    use CertificateError as Fault;
+    let text = fault.to_string();
+    // rustls has no variants for some faults, and shows only their names in webpki.
+    let is = |name: &str| matches!(fault, Fault::Other(_)) && text.contains(name);
+    let cause = match fault {
+        Fault::Expired | Fault::ExpiredContext { .. } => "a certificate in its chain has expired",
+        Fault::NotValidYet | Fault::NotValidYetContext { .. } => "a certificate in its chain is not valid yet",
+        Fault::UnknownIssuer | Fault::BadSignature => {
+            "it is not signed by a trusted CA, or an intermediate certificate is missing"
+        }
+        Fault::BadEncoding => "it is not a well-formed X.509 certificate",
+        Fault::UnsupportedSignatureAlgorithmContext { .. }
+        | Fault::UnsupportedSignatureAlgorithmForPublicKeyContext { .. } => {
+            "it is signed with an unsupported algorithm, such as SHA-1: use SHA-256 with RSA or ECDSA, or Ed25519"
+        }
+        _ if is("UnsupportedCertVersion") => {
+            "it is an X.509 version 1 certificate, which `openssl x509 -req` creates without -extfile: issue one with \
+             a subjectAltName"
+        }
+        _ if is("CaUsedAsEndEntity") => {
+            "it is marked as a CA, which `openssl req -x509` does by default: issue one with basicConstraints=CA:FALSE"
+        }
+        _ if is("EndEntityUsedAsCa") => "its issuer is not marked as a CA (basicConstraints=CA:TRUE)",
+        _ if is("PathLenConstraintViolated") => "its chain is longer than the pathlen of a CA in it allows",
+        _ if is("NameConstraintViolation") => "it has a name that the nameConstraints of its CA forbid",
+        _ if is("UnsupportedCriticalExtension") => "it has a critical extension that is not supported",
+        Fault::Other(other) => return format!("it fails the check {other}"),
+        _ => return text,
+    };
+    cause.into()
 }
 
 /// Wraps a connection to `address` in TLS, if `client` is set.
@@ -103,7 +148,10 @@ pub fn authority(path: &Path) -> Result<Arc<RootCertStore>, TlsError> {
     let what = "a certificate authority (--tls-ca)";
     let mut roots = RootCertStore::empty();
     for certificate in certificates(path, what)? {
-        roots.add(certificate).map_err(|error| unusable(path, what, &error))?;
+        roots.add(certificate).map_err(|error| match error {
+            rustls::Error::InvalidCertificate(fault) => unusable(path, what, &describe(&fault)),
+            error => unusable(path, what, &error),
+        })?;
     }
     Ok(Arc::new(roots))
 }

@@ -1,6 +1,7 @@
 //! The one diagnosis: the node's readiness and warnings, and in `cluster` the verdict on the reports of all members. The
 //! routes, the metrics, the log, systemd, the command line and the dashboard only present it, so they agree.
 
+pub(crate) mod certificates;
 pub(crate) mod clocks;
 pub(crate) mod cluster;
 mod disk;
@@ -29,6 +30,9 @@ const AWAITS_READMISSION: &str = "it is waiting for a majority of the owners to 
 
 /// Returns why the node is not ready, or `None` if it serves requests and the next node may be stopped.
 pub(crate) async fn not_ready(runtime: &Runtime) -> Result<Option<String>, NoResponse> {
+    if let Some(lapse) = certificates::lapse(runtime) {
+        return Ok(Some(lapse));
+    }
     let of_node = |node: &Node<Store>| {
         let readmission = || node.awaits_readmission().then(|| describe_readmission(node));
         node.not_ready().or_else(readmission).or_else(|| quorum::missing(node))
@@ -66,6 +70,7 @@ pub(crate) async fn warnings(runtime: &Runtime, given: Arc<Options>) -> Result<V
     let clock = clocks::describe_own(runtime).await?;
     let unavailable = quorum::describe_outage(runtime).await?;
     let disk = disk::warning(runtime).map(|(code, message)| (code, Some(message)));
+    let certificates = certificates::warnings(runtime);
     let collect = move |node: &Node<Store>| {
         let faults = [
             (NodeWarning::DUPLICATE_NODE, node.duplicate_warning()),
@@ -80,7 +85,7 @@ pub(crate) async fn warnings(runtime: &Runtime, given: Arc<Options>) -> Result<V
             (NodeWarning::KEYS_UNAVAILABLE, unavailable),
         ];
         let settings = settings::not_applied(node, &given).map(|message| (NodeWarning::SETTING_NOT_APPLIED, message));
-        let all = disk.into_iter().chain(faults).chain(settings);
+        let all = disk.into_iter().chain(certificates).chain(faults).chain(settings);
         all.filter_map(|(code, message)| Some(NodeWarning::new(node.id().as_str(), code, message?))).collect()
     };
     runtime.node(collect).await

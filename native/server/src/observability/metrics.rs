@@ -163,6 +163,7 @@ pub(crate) struct DiagnosisGauges {
     pub(crate) region_pending: IntGaugeVec,
     pub(crate) region_lag: GaugeVec,
     pub(crate) region_clock_skew: IntGaugeVec,
+    pub(crate) certificate_expiry: IntGaugeVec,
     pub(crate) audit_buffered: IntGauge,
     pub(crate) audit_lost: IntCounter,
 }
@@ -417,9 +418,10 @@ impl Metrics {
 }
 
 impl LookedUp {
-    /// Returns the gauges that are empty. They have samples only while another node is failing.
+    /// Returns the gauges that are empty. They have samples only while another node is failing, or with TLS.
     fn without_samples(&self) -> impl Iterator<Item = MetricFamily> {
-        let gauges = [&self.hints_kept, &self.held_up].into_iter().flat_map(Collector::collect);
+        let optional = [&self.hints_kept, &self.held_up, &self.diagnosis.certificate_expiry];
+        let gauges = optional.into_iter().flat_map(Collector::collect);
         gauges.filter(|family| family.get_metric().is_empty())
     }
 
@@ -505,6 +507,11 @@ impl DiagnosisGauges {
             replicas: names
                 .gauge("replicas", "Replicas of each eventual key in this node's region: N, or its owners if fewer."),
             foreign_seeds: names.gauge("foreign_seeds", "Seeds of this node that belong to another cluster."),
+            certificate_expiry: names.gauges(
+                "certificate_expiry_timestamp_seconds",
+                "Unix time at which this node's certificate chain or its CA expires, by file: tls-cert or tls-ca.",
+                "file",
+            ),
             audit_buffered: names
                 .gauge("audit_lines_buffered", "Audit log lines held in memory because the file is unwritable."),
             audit_lost: names

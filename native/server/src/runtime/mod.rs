@@ -99,6 +99,7 @@ use crate::observability::metrics::Metrics;
 use crate::observability::spans::{self, Tracer};
 use crate::observability::watch::{Place, Viewer, Watch};
 use crate::peer::{self, Lane, PeerCredentials, PeerIdentity, Peers};
+use crate::security::tls::Tls;
 
 /// The capacity of a state machine's input queue. When it is full, peers wait and clients are rejected.
 const QUEUE_MAX: usize = 4_096;
@@ -141,6 +142,7 @@ pub(crate) struct Runtime {
     pub(crate) cluster_ids: cluster_ids::ClusterIds,
     pub(crate) replication: replication::SharedReplication,
     pub(crate) tracer: Option<Tracer>,
+    pub(crate) tls: Option<Tls>,
     clock: Clock,
     store: Store,
     peers: Peers<Inbox>,
@@ -169,6 +171,7 @@ impl Runtime {
     pub(crate) fn start(
         settings: &Settings,
         credentials: PeerCredentials,
+        tls: Option<Tls>,
         registry: Option<Arc<Registry>>,
         store: Store,
         metrics: &Arc<Metrics>,
@@ -228,6 +231,7 @@ impl Runtime {
             first_start,
             replication,
             tracer: Tracer::start(settings, metrics),
+            tls,
             clock,
             store,
             peers,

@@ -3,12 +3,16 @@
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::sync::Arc;
+use std::time::{SystemTime, UNIX_EPOCH};
 
+use quorate_client::transport::tls;
 use rustls::client::{verify_server_cert_signed_by_trust_anchor, verify_server_name};
 use rustls::crypto::ring;
 use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
 use rustls::server::{ParsedCertificate, WebPkiClientVerifier};
 use rustls::{CertificateError, Error, RootCertStore};
+
+use super::x509::Fields;
 
 /// A requirement on a certificate.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -41,7 +45,7 @@ impl Candidate<'_> {
         if let Some(fault) = validity(own) {
             faults.insert(Check::Validity, format!("it {fault}"));
         }
-        if let Err(error) = verify_server(own, intermediates, &roots) {
+        if let Err(error) = verify_server(own, intermediates, &roots, SystemTime::now()) {
             // A standalone node cannot know its issuer.
             let is_expected = self.authorities.is_none() && error == CertificateError::UnknownIssuer.into();
             if !is_expected {
@@ -59,12 +63,12 @@ impl Candidate<'_> {
         if let Some(host) = self.advertised
             && !self.covers_advertised(own, host)
         {
-            faults.insert(Check::AdvertisedName, format!("it does not cover the name {host}"));
+            faults.insert(Check::AdvertisedName, uncovered(host));
         }
         if let Some(name) = self.discovery
             && !covers(own, name)
         {
-            faults.insert(Check::DiscoveryName, format!("it does not cover the name {name}"));
+            faults.insert(Check::DiscoveryName, uncovered(name));
         }
         faults
     }
@@ -87,40 +91,44 @@ impl Candidate<'_> {
     }
 }
 
-fn verify_server(
+/// Verifies a chain as a client would at this time, except for its names.
+pub(super) fn verify_server(
     own: &CertificateDer<'_>,
     intermediates: &[CertificateDer<'_>],
     roots: &RootCertStore,
+    time: SystemTime,
 ) -> Result<(), Error> {
     let own = ParsedCertificate::try_from(own)?;
+    let time = UnixTime::since_unix_epoch(time.duration_since(UNIX_EPOCH).unwrap_or_default());
     let algorithms = ring::default_provider().signature_verification_algorithms;
-    verify_server_cert_signed_by_trust_anchor(&own, roots, intermediates, UnixTime::now(), algorithms.all)
+    verify_server_cert_signed_by_trust_anchor(&own, roots, intermediates, time, algorithms.all)
 }
 
-/// Returns the fault of a certificate's validity period. Verification checks that first, so it needs no issuer.
+/// Returns the fault of a certificate's validity period.
 fn validity(certificate: &CertificateDer<'_>) -> Option<&'static str> {
-    date_fault(&verify_server(certificate, &[], &RootCertStore::empty()).err()?)
-}
-
-/// Unlike the error's own text, the result omits the current time, so a repeated failure is logged once.
-const fn date_fault(error: &Error) -> Option<&'static str> {
-    let Error::InvalidCertificate(error) = error else { return None };
-    match error {
-        CertificateError::Expired | CertificateError::ExpiredContext { .. } => Some("has expired"),
-        CertificateError::NotValidYet | CertificateError::NotValidYetContext { .. } => Some("is not valid yet"),
-        _ => None,
+    let fields = Fields::of(certificate)?;
+    let now = SystemTime::now();
+    if now > fields.not_after {
+        Some("has expired")
+    } else if now < fields.not_before {
+        Some("is not valid yet")
+    } else {
+        None
     }
 }
 
-fn describe(error: &Error) -> String {
-    match (date_fault(error), error) {
-        (Some(fault), _) => format!("a certificate in its chain {fault}"),
-        (_, Error::InvalidCertificate(CertificateError::UnknownIssuer | CertificateError::BadSignature)) => {
-            "it is not signed by a currently valid CA in --tls-ca".into()
+pub(super) fn describe(error: &Error) -> String {
+    match error {
+        Error::InvalidCertificate(CertificateError::UnknownIssuer | CertificateError::BadSignature) => {
+            "it is not signed by a currently valid CA in --tls-ca, or an intermediate certificate is missing".into()
         }
-        (_, Error::InvalidCertificate(error)) => error.to_string(),
+        Error::InvalidCertificate(fault) => tls::describe(fault),
         _ => error.to_string(),
     }
+}
+
+fn uncovered(name: &str) -> String {
+    format!("it does not cover the name {name} in its subjectAltName")
 }
 
 fn covers(certificate: &CertificateDer<'_>, host: &str) -> bool {

@@ -4,3 +4,5 @@ mod certificate;
 pub(crate) mod revocations;
 pub mod tls;
 pub mod tokens;
+pub(crate) mod validity;
+mod x509;

@@ -16,15 +16,16 @@ use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, Server
 use rustls::crypto::{CryptoProvider, ring};
 use rustls::pki_types::pem::{self, PemObject as _};
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName, UnixTime};
-use rustls::server::WebPkiClientVerifier;
-use rustls::sign::CertifiedKey;
-use rustls::{DigitallySignedStruct, InconsistentKeys, RootCertStore, ServerConfig, SignatureScheme};
+use rustls::server::{ParsedCertificate, WebPkiClientVerifier};
+use rustls::{DigitallySignedStruct, RootCertStore, ServerConfig, SignatureScheme};
 use tokio::io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader};
 use tokio::time::timeout;
 use tokio_rustls::{TlsAcceptor, TlsConnector};
 
-use super::certificate::{Candidate, Check, Faults};
+use super::certificate::{Candidate, Check, Faults, describe};
 use super::revocations::Revocations;
+use super::validity::Validity;
+use super::x509::Fields;
 use crate::config::{Origin, TlsFiles};
 use crate::process::reload::{self, Reload};
 
@@ -120,15 +121,19 @@ impl TlsFiles {
     ) -> Result<Vec<CertificateDer<'static>>, TlsError> {
         let mut chain = certificates(&self.certificate, CERTIFICATE)?;
         let signing = provider.key_provider.load_private_key(key.clone_key());
-        let signing = signing.map_err(|error| unusable(&self.key, KEY, &error))?;
-        let is_of_key = |certificate: &CertificateDer<'static>| {
-            let matched = CertifiedKey::new(vec![certificate.clone()], signing.clone()).keys_match();
-            matches!(matched, Ok(()) | Err(rustls::Error::InconsistentKeys(InconsistentKeys::Unknown)))
+        let signing = signing.map_err(|_| unusable(&self.key, KEY, &UNSUPPORTED_KEY))?;
+        let public_key = signing.public_key();
+        // A malformed certificate may be the key's, and must be reported as what it is.
+        let has_key = |certificate: &CertificateDer<'static>| {
+            Fields::of(certificate).is_none_or(|fields| public_key.as_deref() == Some(&fields.public_key[..]))
         };
-        let Some(place) = chain.iter().position(is_of_key) else {
+        let Some(place) = chain.iter().position(has_key) else {
             let reason = format!("the key in {} belongs to another certificate", self.key.display());
             return Err(unusable(&self.certificate, CERTIFICATE, &reason));
         };
+        if let Err(error) = ParsedCertificate::try_from(&chain[place]) {
+            return Err(unusable(&self.certificate, CERTIFICATE, &describe(&error)));
+        }
         chain[..=place].rotate_right(1);
         Ok(chain)
     }
@@ -138,6 +143,7 @@ impl TlsFiles {
 const CERTIFICATE: &str = "a certificate (--tls-cert)";
 /// The description of the key file in errors.
 const KEY: &str = "the key of the certificate (--tls-key)";
+const UNSUPPORTED_KEY: &str = "it is not a key for RSA with 2,048 to 4,096 bits, ECDSA with P-256 or P-384, or Ed25519";
 
 fn private_key(path: &Path) -> Result<PrivateKeyDer<'static>, TlsError> {
     let content = pem(path, KEY)?;
@@ -219,6 +225,7 @@ impl Current {
         let authorities = self.files.intact_authorities().unwrap_or_else(|| trusted.clone());
         let (acceptor, connector) = self.files.load(identity, &authorities)?;
         *self.acceptor.write().unwrap_or_else(PoisonError::into_inner) = acceptor;
+        *self.validity.write().unwrap_or_else(PoisonError::into_inner) = Validity::of(&identity.chain, &authorities);
         if let (Some(client), Some(connector)) = (&self.client, connector) {
             client.replace(connector);
         }
@@ -276,6 +283,8 @@ struct Current {
     advertised: Option<String>,
     loaded: Mutex<Loaded>,
     acceptor: RwLock<TlsAcceptor>,
+    /// Not a part of `loaded`, which is locked while the files are read.
+    validity: RwLock<Option<Validity>>,
     client: Option<TlsClient>,
     revocations: Revocations,
 }
@@ -316,12 +325,23 @@ impl Tls {
         if let Some(reason) = faults.values().next() {
             tracing::warn!("peers and clients may reject the certificate {}: {reason}", files.certificate.display());
         }
+        let validity = RwLock::new(Validity::of(&identity.chain, &authorities));
         let loaded = Mutex::new(Loaded { contents, identity, faults, authorities });
         let client = connector.map(TlsClient::new);
-        let current = Current { files, advertised, loaded, acceptor: RwLock::new(acceptor), client, revocations };
-        let current = Arc::new(current);
+        let acceptor = RwLock::new(acceptor);
+        let current = Arc::new(Current { files, advertised, loaded, acceptor, validity, client, revocations });
         tokio::spawn(reload::follow(Arc::downgrade(&current)));
         Ok(Self(current))
+    }
+
+    /// Returns the dates of the certificates in use.
+    pub(crate) fn validity(&self) -> Option<Validity> {
+        *self.0.validity.read().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Returns a reason why peers would have rejected the certificate when it was loaded.
+    pub(crate) fn fault(&self) -> Option<String> {
+        self.0.loaded.lock().unwrap_or_else(PoisonError::into_inner).faults.values().next().cloned()
     }
 
     /// Returns the handle for reloading the files.

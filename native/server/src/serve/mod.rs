@@ -255,7 +255,7 @@ pub async fn serve(
     let trust = Trust { tokens: credentials.tokens.clone(), tls: credentials.tls.clone() };
     let tokens = credentials.tokens.clone();
     let connections_max = descriptors::raise_limit().min(settings.memory_shares().connections);
-    let server = Server::bind(listen, connections_max, tls).await.map_err(not_bound(listen))?;
+    let server = Server::bind(listen, connections_max, tls.clone()).await.map_err(not_bound(listen))?;
     let second = match settings.kv_listen {
         Some(address) => Some(server.beside(address).await.map_err(not_bound(address))?),
         None => None,
@@ -267,7 +267,7 @@ pub async fn serve(
     let metrics = Arc::new(Metrics::new(build.commit, store.meters()));
     let (watch, watched) = Watch::new();
     let registry = Registry::of(&settings).map(Arc::new);
-    let runtime = Runtime::start(&settings, credentials, registry.clone(), store, &metrics, watch.clone());
+    let runtime = Runtime::start(&settings, credentials, tls, registry.clone(), store, &metrics, watch.clone());
     let runtime = runtime.inspect_err(|_| restart::if_corrupt())?;
     Gatherer::start(&runtime, &metrics, &settings, watch, watched);
     log_start(&settings, build.page);

@@ -76,6 +76,8 @@ fn warned(group: &Group<'_>, warnings: &[&NodeWarning]) -> Draft {
         NodeWarning::CATCHING_UP => has("writes to pull from other regions"),
         NodeWarning::REGION_LAGGING => has("old writes that another region lacks"),
         NodeWarning::REGION_CLOCK_SKEW => has("a clock skew to another region"),
+        NodeWarning::CERTIFICATE_EXPIRING => has("a certificate that is due for renewal"),
+        NodeWarning::CERTIFICATE_EXPIRED => has("a certificate that is out of date"),
         NodeWarning::SETTING_NOT_APPLIED => has("a setting that is not in effect"),
         _ => has("a warning"),
     };

@@ -45,6 +45,7 @@ pub(crate) async fn metrics(State(app): State<Arc<App>>) -> Result<Response, Api
     to.diagnosis.feed_log.set(gauged(feed.log_bytes));
     to.diagnosis.feed_age.set(gauged(feed.oldest_entry_s.unwrap_or(0)));
     write_warnings(&warnings, to);
+    diagnosis::certificates::write_metrics(&app.runtime, &to.diagnosis);
     write_regions(&regions, to);
     to.diagnosis.region_clock_skew.reset();
     for (region, ahead_ms) in clock_skews {
@@ -171,7 +172,13 @@ fn write_warnings(warnings: &[NodeWarning], to: &LookedUp) {
     let gauges = &to.diagnosis.warnings;
     gauges.reset();
     // The alerting rules read these.
-    for code in [NodeWarning::DISK_FULL, NodeWarning::DISK_HUNG, NodeWarning::REDUNDANCY_LOST] {
+    for code in [
+        NodeWarning::DISK_FULL,
+        NodeWarning::DISK_HUNG,
+        NodeWarning::REDUNDANCY_LOST,
+        NodeWarning::CERTIFICATE_EXPIRING,
+        NodeWarning::CERTIFICATE_EXPIRED,
+    ] {
         gauges.with_label_values(&[code]).set(0);
     }
     warnings.iter().for_each(|warning| gauges.with_label_values(&[&warning.code]).inc());

@@ -38,7 +38,7 @@ fn a_source_may_need_credentials_which_are_never_printed() {
         ("redis://PLAIN", &["--help"], "sesame", 0, "QUORATE_SOURCE_PASSWORD"),
         ("rediss://TLS", &mutual, "sesame", 0, "2 keys imported"),
         ("rediss://TLS", &mutual[..2], "sesame", 1, "nothing was imported"),
-        ("rediss://TLS", &["--source-ca", cert], "sesame", 1, "UnknownIssuer"),
+        ("rediss://TLS", &["--source-ca", cert], "sesame", 1, "not signed by a trusted CA"),
         ("redis://TLS", &[], "sesame", 1, "use rediss://"),
         ("redis://PLAIN", &mutual, "sesame", 2, "need a rediss:// URL"),
     ] {
