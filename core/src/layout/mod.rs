@@ -300,7 +300,8 @@ impl Layout {
     }
 
     /// Returns the replication with which the cluster was bootstrapped, if it has been changed since.
-    pub(crate) fn bootstrap_replication(&self) -> Option<Replication> {
+    #[must_use]
+    pub fn bootstrap_replication(&self) -> Option<Replication> {
         self.terms.replication.map(|terms| terms.bootstrap)
     }
 

@@ -149,6 +149,10 @@ struct ServeArguments {
     #[arg(long, env = "QUORATE_CONFIG", value_name = "FILE")]
     #[arg(value_parser = PathBufValueParser::new().map(config::path_without_line_end))]
     config: Option<PathBuf>,
+    /// Check the settings, the files that they name and the data directory, and exit with 0 or 2. Starts and changes
+    /// nothing, and works while the node runs
+    #[arg(long)]
+    check: bool,
     #[command(flatten)]
     options: Options,
 }
@@ -288,10 +292,14 @@ async fn run_node(arguments: ServeArguments) -> ExitCode {
         Ok(signals) => signals,
         Err(error) => return fail(&error, 1),
     };
+    let is_check = arguments.check;
     let (settings, running) = match settings(arguments) {
         Ok(settings) => settings,
         Err(error) => return fail(&error, USAGE),
     };
+    if is_check {
+        return check_node(&settings, &running.options());
+    }
     let log = match Log::start(&settings) {
         Ok(log) => log,
         Err(error) => return fail(&error, USAGE),
@@ -308,14 +316,31 @@ async fn run_node(arguments: ServeArguments) -> ExitCode {
     let code = match serve::serve(settings, BUILD, given, &reloads).await {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
-            let is_corrupt =
-                matches!(error, ServeError::Open(OpenError::Corrupt { .. } | OpenError::NotSalvaged { .. }));
-            log.report_error(error);
-            if is_corrupt { ExitCode::from(CORRUPT) } else { ExitCode::FAILURE }
+            log.report_error(&error);
+            match error {
+                ServeError::Open(OpenError::Corrupt { .. } | OpenError::NotSalvaged { .. }) => ExitCode::from(CORRUPT),
+                error if error.is_mismatch() => ExitCode::from(USAGE),
+                _ => ExitCode::FAILURE,
+            }
         }
     };
     logging::close();
     code
+}
+
+fn check_node(settings: &Settings, given: &Options) -> ExitCode {
+    warn_of_variables();
+    let log = match Log::start(&settings.without_log_file()) {
+        Ok(log) => log,
+        Err(error) => return fail(&error, USAGE),
+    };
+    match serve::check(settings, given) {
+        Ok(()) => print("the configuration is valid\n"),
+        Err(error) => {
+            log.report_error(error);
+            ExitCode::from(USAGE)
+        }
+    }
 }
 
 fn simulate(arguments: &SimArguments) -> ExitCode {

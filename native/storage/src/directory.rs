@@ -42,6 +42,8 @@ const STORE_UNFINISHED: &str = "store.new";
 const STORE_SALVAGED: &str = "store.salvaged";
 /// An empty file that exists while the store is known to be corrupt.
 const CORRUPT_MARK: &str = "corrupt";
+/// A copy of settings in the store, for other processes. A start never reads it.
+const FIXED_SETTINGS: &str = "fixed-settings.json";
 /// The format file while it is being written.
 const FORMAT_UNFINISHED: &str = "format.new";
 
@@ -101,6 +103,17 @@ pub enum DirectoryError {
         /// The requested engine.
         wanted: DiskEngine,
     },
+    /// The directory holds a store, which an in-memory node would ignore.
+    #[error(
+        "the data directory {} was created with --storage {}, not memory: use that engine, or another --data-dir",
+        path.display(), made.as_str()
+    )]
+    NotInMemory {
+        /// The directory.
+        path: PathBuf,
+        /// The engine that created it.
+        made: DiskEngine,
+    },
     /// This process cannot write to the directory.
     #[error(
         "the data directory {} cannot be written ({source}): give this process's user write permission, mount its \
@@ -123,6 +136,12 @@ pub enum DirectoryError {
 }
 
 impl DirectoryError {
+    /// Returns true if the directory does not fit the settings or the binary, so that a retry would fail too.
+    #[must_use]
+    pub const fn is_mismatch(&self) -> bool {
+        !matches!(self, Self::Locked(_) | Self::NotWritable { .. } | Self::Io { .. })
+    }
+
     fn from_io(path: &Path, source: io::Error) -> Self {
         let path = path.into();
         match source.kind() {
@@ -152,15 +171,7 @@ impl DataDirectory {
         let failed = |source| DirectoryError::from_io(path, source);
         make_directory(path).map_err(failed)?;
         let rewritten = inferred_format(path);
-        let found = if rewritten.is_some() { rewritten } else { read_format(path)? };
-        if found.is_none()
-            && let Some(found) = foreign_file(path).map_err(failed)?
-        {
-            return Err(DirectoryError::Foreign { path: path.into(), found });
-        }
-        if let Some((_, made)) = found.filter(|(_, made)| *made != engine) {
-            return Err(DirectoryError::OtherEngine { path: path.into(), made, wanted: engine });
-        }
+        let found = Self::format_for(path, engine)?;
         let lock = lock(path)?;
         if found.is_none() {
             make_private(path);
@@ -170,12 +181,25 @@ impl DataDirectory {
             tracing::warn!("rewriting the corrupt file {}; check this disk", path.join(FORMAT_FILE).display());
             write_format(path, engine, format).map_err(failed)?;
         }
-        let format = AtomicU32::new(found.map_or(FORMAT, |(format, _)| format));
+        let format = AtomicU32::new(found.unwrap_or(FORMAT));
         let directory = Self { path: path.into(), engine, format, _lock: lock };
         if path.join(STORE_SALVAGED).exists() {
             directory.finish_replacing().map_err(failed)?;
         }
         Ok(directory)
+    }
+
+    /// Returns the format of an existing directory, or `None` if it is empty. Fails if this engine cannot use it.
+    pub(super) fn format_for(path: &Path, engine: DiskEngine) -> Result<Option<u32>, DirectoryError> {
+        let found = inferred_format(path).map_or_else(|| read_format(path), |found| Ok(Some(found)))?;
+        match found {
+            Some((format, made)) if made == engine => Ok(Some(format)),
+            Some((_, made)) => Err(DirectoryError::OtherEngine { path: path.into(), made, wanted: engine }),
+            None => match foreign_file(path).map_err(|source| DirectoryError::from_io(path, source))? {
+                Some(found) => Err(DirectoryError::Foreign { path: path.into(), found }),
+                None => Ok(None),
+            },
+        }
     }
 
     /// Returns the engine of an existing data directory, or `None` if there is none.
@@ -191,6 +215,11 @@ impl DataDirectory {
     /// Returns the path of the file that marks a data directory's store as corrupt.
     pub fn corrupt_mark(path: &Path) -> PathBuf {
         path.join(CORRUPT_MARK)
+    }
+
+    /// Returns the path of the file in which a node lists the settings that its store has fixed.
+    pub fn fixed_settings(path: &Path) -> PathBuf {
+        path.join(FIXED_SETTINGS)
     }
 
     /// Removes the unfinished store, if there is one, and returns its path.
@@ -353,13 +382,13 @@ fn inferred_format(path: &Path) -> Option<(u32, DiskEngine)> {
     (is_corrupt && JOURNAL.iter().all(|name| path.join(name).exists())).then_some((format, engine))
 }
 
-fn unless_missing(result: io::Result<()>) -> io::Result<()> {
+pub(super) fn unless_missing(result: io::Result<()>) -> io::Result<()> {
     result.or_else(|error| if error.kind() == io::ErrorKind::NotFound { Ok(()) } else { Err(error) })
 }
 
 /// Returns a file that belongs neither to the file system nor to an interrupted first start.
 fn foreign_file(path: &Path) -> io::Result<Option<String>> {
-    let ours = [LOCK_FILE, STORE, STORE_UNFINISHED, FORMAT_UNFINISHED];
+    let ours = [LOCK_FILE, STORE, STORE_UNFINISHED, FORMAT_UNFINISHED, FIXED_SETTINGS];
     for entry in fs::read_dir(path)? {
         let name = entry?.file_name();
         if !ours.iter().chain(&SYSTEM_ENTRIES).any(|known| name == *known) {

@@ -8,7 +8,7 @@ use quorate_core::id::ClusterName;
 use quorate_core::storage::Storage as _;
 
 use super::Store;
-use super::directory::{DataDirectory, STORE};
+use super::directory::{DataDirectory, STORE, unless_missing};
 use super::open::{OpenError, absolute_path, chown_recursively, open};
 use crate::{CacheSize, Durability};
 
@@ -21,7 +21,9 @@ pub fn fork(path: &Path, name: &ClusterName) -> Result<(), Box<dyn Error>> {
     if rustix::process::geteuid().is_root() {
         chown_recursively(&path.join(STORE), &owner)?;
     }
-    result
+    result?;
+    // It names the former cluster.
+    Ok(unless_missing(fs::remove_file(DataDirectory::fixed_settings(path)))?)
 }
 
 fn rewrite(mut store: Store, name: &ClusterName) -> Result<(), Box<dyn Error>> {

@@ -78,6 +78,15 @@ impl DiskEngine {
     /// All engines.
     pub(crate) const ALL: [Self; 2] = [Self::Lsm, Self::Btree];
 
+    /// Returns `None` for a store in memory.
+    const fn of(kind: StorageKind) -> Option<Self> {
+        match kind {
+            StorageKind::Lsm => Some(Self::Lsm),
+            StorageKind::Btree => Some(Self::Btree),
+            StorageKind::Memory => None,
+        }
+    }
+
     /// Returns the name used on the command line.
     #[must_use]
     pub(crate) const fn as_str(self) -> &'static str {
@@ -141,12 +150,21 @@ impl Store {
     /// Opens the store in a directory, creating it if necessary. A corrupt store is salvaged if that loses nothing
     /// permanently. An in-memory store does not touch the directory.
     pub fn open(path: &Path, kind: StorageKind, durability: Durability, cache: CacheSize) -> Result<Self, OpenError> {
-        let engine = match kind {
-            StorageKind::Lsm => DiskEngine::Lsm,
-            StorageKind::Btree => DiskEngine::Btree,
-            StorageKind::Memory => return open::check_no_store(path).map(|()| Self::in_memory()),
-        };
-        Ok(Self::on_disk(open::open(path, engine, durability, cache)?))
+        match DiskEngine::of(kind) {
+            Some(engine) => Ok(Self::on_disk(open::open(path, engine, durability, cache)?)),
+            None => open::check_no_store(path).map(|()| Self::in_memory()),
+        }
+    }
+
+    /// Checks the format and the engine of a directory without locking or changing it. Returns true if it has a store.
+    ///
+    /// # Errors
+    /// The error that [`Self::open`] would return for them.
+    pub fn check(path: &Path, kind: StorageKind) -> Result<bool, OpenError> {
+        match DiskEngine::of(kind) {
+            Some(engine) => Ok(path.exists() && DataDirectory::format_for(path, engine)?.is_some()),
+            None => open::check_no_store(path).map(|()| false),
+        }
     }
 
     fn on_disk(disk: Disk) -> Self {

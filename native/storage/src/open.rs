@@ -78,9 +78,7 @@ pub(super) fn absolute_path(path: &Path) -> String {
 /// Fails if the directory holds a store, which an in-memory node would ignore.
 pub(super) fn check_no_store(path: &Path) -> Result<(), OpenError> {
     let Ok(Some(made)) = DataDirectory::engine_of(path) else { return Ok(()) };
-    let made = made.as_str();
-    let reason = format!("it was created with --storage {made}, not memory; use that engine, or another --data-dir");
-    Err(DirectoryError::Io { path: path.into(), source: io::Error::other(reason) }.into())
+    Err(DirectoryError::NotInMemory { path: path.into(), made }.into())
 }
 
 /// Opens the store in a directory, creating it if necessary.

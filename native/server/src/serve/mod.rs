@@ -1,5 +1,7 @@
 //! The lifecycle of a node: startup, serving, and graceful shutdown. Every startup error is reported in one sentence.
 
+mod check;
+mod fixed_settings;
 mod monitor;
 mod supervisor;
 
@@ -8,13 +10,15 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures_util::future::{OptionFuture, join_all};
+use futures_util::future::{OptionFuture, join, join_all};
+use quorate_core::node::StartError;
 use quorate_storage::{OpenError, Store};
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
 use tokio::time::{Instant, timeout, timeout_at};
 
+pub use self::check::check;
 use self::supervisor::Supervisor;
 use crate::build::Build;
 use crate::config::{Options, Settings, StorageCompression};
@@ -75,6 +79,9 @@ pub enum ServeError {
     /// The JWT keys or the audit chain cannot be used.
     #[error("{0}")]
     Integration(String),
+    /// [`check`] has found a problem.
+    #[error("{0}")]
+    Check(String),
     /// The store cannot be opened.
     #[error(transparent)]
     Open(#[from] OpenError),
@@ -87,6 +94,18 @@ pub enum ServeError {
     /// The final flush failed.
     #[error("the last writes could not be made durable, and were not acknowledged: {0}")]
     Flush(#[from] quorate_core::storage::StorageError),
+}
+
+impl ServeError {
+    /// Returns true if the settings conflict with the data directory, so that a restart would fail too.
+    #[must_use]
+    pub const fn is_mismatch(&self) -> bool {
+        match self {
+            Self::Open(OpenError::Directory(error)) => error.is_mismatch(),
+            Self::Runtime(RuntimeError::Core(StartError::OtherNode { .. } | StartError::OtherConfig { .. })) => true,
+            _ => false,
+        }
+    }
 }
 
 fn not_bound(address: SocketAddr) -> impl FnOnce(io::Error) -> ServeError {
@@ -276,6 +295,7 @@ pub async fn serve(
     if let Some(log) = &audit {
         app.audit_to(log.clone());
     }
+    let recording = fixed_settings::record(runtime.clone(), &settings);
     let deregistered = register(registry, runtime.clone());
     let service =
         Service::new(settings, runtime.clone(), metrics, app.memory(), operations.clone(), tokens, audit.clone());
@@ -283,7 +303,7 @@ pub async fn serve(
     tokio::spawn(app.clone().record_history());
     let (stop, stopped) = watch::channel(false);
     let serving = serve_http(&app, server, second, stopped);
-    let monitoring = tokio::spawn(monitor::run(runtime.clone(), given));
+    let monitoring = tokio::spawn(join(monitor::run(runtime.clone(), given), recording));
     supervisor.listens();
     let reporting = {
         let supervisor = supervisor.clone();

@@ -94,7 +94,8 @@ fn flags(help: &str) -> Vec<Vec<String>> {
         let default = default.split(']').next().unwrap_or_default();
         Some(vec![format!("`--{}`", joined(head)), default.to_owned(), format!("{meaning}{values}")])
     };
-    let entries = help.split("\n      --").skip(1).filter(|entry| !entry.starts_with("config"));
+    let entries =
+        help.split("\n      --").skip(1).filter(|entry| !entry.starts_with("config") && !entry.starts_with("check"));
     entries.filter_map(row).collect()
 }
 
@@ -183,7 +184,8 @@ fn the_tables_match_the_binary() {
 fn commands(page: &str) -> String {
     let text = read(page);
     let blocks = text.split("\n```sh\n").skip(1).map(|rest| rest.split("\n```").next().expect("a block"));
-    let waits = |block: &str| block.contains("quorate serve").then_some("serving $PORTS");
+    let waits =
+        |block: &str| (block.contains("quorate serve") && !block.contains("\nuntil ")).then_some("serving $PORTS");
     let lines = blocks.flat_map(|block| block.lines().chain(waits(block)));
     // A script is faster than a person. A plan is rejected if a node joins before it is applied, and only four layout
     // versions can be active while data moves.
@@ -261,6 +263,13 @@ fn commands_that_start_a_single_node_work() {
     }
 }
 
+#[test]
+fn the_recipe_for_certificates_works() {
+    if has_program("openssl") {
+        try_page("docs/security.md", &[0; 2].map(|_| crate::support::free_port()));
+    }
+}
+
 /// Guards against pages whose commands no test runs.
 #[test]
 fn every_page_with_commands_is_tested() {
@@ -278,6 +287,7 @@ fn every_page_with_commands_is_tested() {
         "operate.md",
         "queries.md",
         "regions.md",
+        "security.md",
         "strong-keys.md",
         "tracing.md",
         "tutorial.md",

@@ -67,7 +67,7 @@ impl Certificates {
     }
 
     /// Creates the files for the given host names.
-    fn of(directory: &Path, name: &str, hosts: &[&str]) -> Self {
+    pub(crate) fn of(directory: &Path, name: &str, hosts: &[&str]) -> Self {
         let mut params = CertificateParams::new(Vec::new()).expect("no names");
         params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
         params.distinguished_name.push(DnType::CommonName, format!("authority {name}"));
@@ -184,7 +184,7 @@ pub(crate) fn tls_client(authority: &Path, stream: TcpStream) -> StreamOwned<Cli
 }
 
 /// Sends a request over TLS without a client certificate, and reads until the server closes the connection.
-fn without_certificate(port: u16, authority: &Path, request: &str) -> String {
+pub(super) fn without_certificate(port: u16, authority: &Path, request: &str) -> String {
     let stream = TcpStream::connect(("127.0.0.1", port)).expect("connects");
     stream.set_read_timeout(Some(TIMEOUT)).expect("sets");
     let mut stream = tls_client(authority, stream);

@@ -1,6 +1,8 @@
 //! One server process: its settings, signals and limits.
 
+pub(super) mod check;
 pub(super) mod limits;
+pub(super) mod ranges;
 pub(super) mod reload;
 pub(super) mod settings;
 pub(super) mod startup;

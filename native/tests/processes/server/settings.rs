@@ -204,7 +204,11 @@ fn restart(node: &mut Node, rows: Restart, other: &Node) {
             Applied(holds) => wait_until(flags, || holds(node)),
             Served(path, text) => wait_until(flags, || body(node, path).contains(text)),
             Logged(text) => node.wait_log(text),
-            Rejected(text) => return assert!(!node.wait_exit().success() && node.log().contains(text), "{flags}"),
+            Rejected(text) => {
+                // A file may yet be corrected, so a service manager retries.
+                let code = if flags.contains("-file") { 1 } else { 2 };
+                return assert!(node.wait_exit().code() == Some(code) && node.log().contains(text), "{flags}");
+            }
             Reported(applied) => follow_advice(node, flags.split(' ').next().expect("a flag"), applied),
         }
     }
@@ -217,7 +221,7 @@ fn every_flag_is_applied_rejected_or_reported_after_a_restart() {
     let listed = help.lines().filter_map(|line| line.strip_prefix("      --")?.split([' ', '[']).next());
     let words = ALONE.iter().chain(IN_A_CLUSTER).copied().flatten().flat_map(|(flags, _)| flags.split(' '));
     let covered: BTreeSet<&str> = words.filter_map(|word| word.strip_prefix("--")).collect();
-    assert_eq!(covered, listed.collect(), "every flag needs a row");
+    assert_eq!(covered, listed.filter(|flag| *flag != "check").collect(), "every flag needs a row");
 
     let mut cluster = Cluster::settled(4);
     let alone = &mut cluster.node("alone", &[]);

@@ -3,7 +3,8 @@
 use std::fs;
 use std::net::TcpListener;
 
-use crate::support::{Cluster, Node, START_TIMEOUT, eventually, free_port, outcome, quorate, write_file};
+use crate::security::trust::Certificates;
+use crate::support::{Cluster, Node, START_TIMEOUT, eventually, free_port, outcome, quorate, wait_until, write_file};
 use serde_json::json;
 
 /// Runs a failing command, and returns its standard error and exit code.
@@ -99,19 +100,19 @@ fn a_locked_foreign_or_newer_data_directory_is_rejected() {
         let (port, directory) = (free_port().to_string(), directory.to_str().expect("text"));
         failure(&["serve", "--node-id", node_id, "--port", &port, "--data-dir", directory], &[])
     };
-    for (node_id, directory, part) in [
-        ("owner", owner.directory.clone(), "in use by another process"),
-        ("owner", photos, "not a data directory of quorate"),
-        ("owner", newer, "newer binary"),
+    for (directory, expected, part) in [
+        (owner.directory.clone(), 1, "in use by another process"),
+        (photos, 2, "not a data directory of quorate"),
+        (newer, 2, "newer binary"),
     ] {
-        let (text, code) = try_start(node_id, &directory);
-        assert_eq!(code, 1, "{text}");
+        let (text, code) = try_start("owner", &directory);
+        assert_eq!(code, expected, "{text}");
         assert!(text.contains(part) && text.contains(directory.to_str().expect("text")), "{text}");
     }
     assert_eq!(owner.get("/ready").status, 200, "the running node is unaffected");
     assert_eq!(owner.terminate().code(), Some(0));
     let (text, code) = try_start("thief", &owner.directory);
-    assert_eq!(code, 1, "{text}");
+    assert_eq!(code, 2, "{text}");
     assert!(text.contains("belongs to node owner"), "{text}");
 }
 
@@ -147,6 +148,29 @@ fn a_node_joins_using_the_environment_variables_of_other_stores() {
     cluster.nodes.push(node);
     cluster.wait_converged();
     assert_eq!(cluster.nodes[0].member_status("by-variables").0, "alive");
+}
+
+/// This is the health check of the image.
+#[test]
+fn a_command_in_the_environment_of_a_node_reaches_that_node() {
+    let root = tempfile::tempdir().expect("a directory");
+    let tls = Certificates::of(root.path(), "own", &["localhost"]);
+    let [port, other_port, tls_port] = [(); 3].map(|()| free_port().to_string());
+    let file = write_file(&root, "quorate.toml", &format!("port = {other_port}"));
+    let advertise = format!("localhost:{tls_port}");
+    let mut with_tls =
+        vec![("QUORATE_LISTEN", "127.0.0.1"), ("HTTP_PORT", &tls_port), ("QUORATE_ADVERTISE", &advertise)];
+    let files = tls.flags().into_iter().skip(1).step_by(2);
+    with_tls.extend(["QUORATE_TLS_CERT", "QUORATE_TLS_KEY", "QUORATE_TLS_CA"].into_iter().zip(files));
+    for variables in [vec![("QUORATE_PORT", &*port)], vec![("QUORATE_CONFIG", &*file)], with_tls] {
+        let mut node = Node::new(root.path(), variables[0].0, &[]);
+        let mut command = quorate(&["serve", "--storage", "memory"]);
+        command.envs(variables.iter().copied());
+        node.spawn(command);
+        wait_until("the node is healthy", || failure(&["health"], &variables).1 == 0);
+    }
+    let (_, help, _) = outcome(quorate(&["health", "--help"]).env("HTTP_PORT", "3000"));
+    assert!(help.contains("127.0.0.1:8080"), "the variable may be for another program: {help}");
 }
 
 #[test]

@@ -40,18 +40,18 @@ fn a_directory_of_another_engine_is_rejected_with_the_fix() {
     let mut node = Node::started(root.path(), "node", &["--storage", "btree"]);
     assert_eq!(node.terminate().code(), Some(0));
     let directory = node.directory.to_str().expect("text");
-    let rejected = startup_error(directory);
+    let rejected = startup_error(directory, 2);
     for part in [directory, "--storage btree", "not lsm", "--data-dir"] {
         assert!(rejected.contains(part), "{part:?} is not in {rejected}");
     }
 }
 
 /// Starts a node with the default engine on a directory that it must reject, and returns the error.
-fn startup_error(directory: &str) -> String {
+fn startup_error(directory: &str, exit_code: i32) -> String {
     let port = free_port().to_string();
     let (code, _, errors) =
         outcome(&mut quorate(&["serve", "--node-id", "node", "--port", &port, "--data-dir", directory]));
-    assert_eq!(code, 1, "{errors}");
+    assert_eq!(code, exit_code, "{errors}");
     errors
 }
 
@@ -152,7 +152,7 @@ fn a_read_only_disk_is_rejected_at_startup_with_the_fix() {
     assert_eq!(node.terminate().code(), Some(0));
     disk.remount("ro");
     for directory in [node.directory.clone(), disk.0.join("another")] {
-        let rejected = startup_error(directory.to_str().expect("text"));
+        let rejected = startup_error(directory.to_str().expect("text"), 1);
         for part in ["cannot be written", "Read-only file system", "--data-dir"] {
             assert!(rejected.contains(part), "{part:?} is not in {rejected}");
         }
