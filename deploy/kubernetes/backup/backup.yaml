@@ -41,9 +41,12 @@ spec:
           image: quorate
           args: [backup, /backups, --every, 1h, --keep, "24"]
           env:
-            # With the TLS overlay, also mount its ca.crt and set QUORATE_TLS_CA.
+            - name: POD_NAMESPACE
+              valueFrom:
+                fieldRef:
+                  fieldPath: metadata.namespace
             - name: QUORATE_ENDPOINT
-              value: quorate:8080
+              value: quorate.$(POD_NAMESPACE).svc:8080
             - name: QUORATE_TOKEN
               valueFrom:
                 secretKeyRef:

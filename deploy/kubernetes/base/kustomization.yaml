@@ -4,7 +4,5 @@ resources:
   - services.yaml
   - stateful-set.yaml
   - disruption-budget.yaml
-images:
-  - name: quorate
-    newName: quorate
-    newTag: 0.3.0
+components:
+  - ../components/image

@@ -6,6 +6,7 @@ metadata:
     app.kubernetes.io/name: quorate
 spec:
   serviceName: quorate-peers
+  # Scale here: the next `kubectl apply` would undo a `kubectl scale`. Lower it only after `quorate leave`.
   replicas: 3
   # After a full outage, no node becomes ready until another one is running.
   podManagementPolicy: Parallel

@@ -16,7 +16,7 @@ use crate::support::{command, directory, tools};
 /// The manifests that users apply.
 pub(crate) const KUBERNETES: &str = "deploy/kubernetes";
 /// Its variants, each in a directory below it.
-const OVERLAYS: [&str; 4] = ["tls", "redis", "tls-redis", "backup"];
+const OVERLAYS: [&str; 5] = ["tls", "redis", "tls-redis", "backup", "backup-tls"];
 /// The oldest Kubernetes version whose API has every field in the manifests, and the newest known version.
 const KUBERNETES_VERSIONS: [&str; 2] = ["1.30", "1.37"];
 

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::fs;
 use std::io::{BufRead as _, BufReader, Write as _};
+use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
 use std::process::Command;
 
@@ -20,28 +21,61 @@ pub(crate) fn read(name: &str) -> String {
     fs::read_to_string(root.join("deploy").join(name)).expect(name)
 }
 
-/// The example must be valid as it is, and with any one of its commented-out keys enabled.
+/// The example must be valid as it is, and with its commented-out keys enabled.
 #[test]
 fn the_example_configuration_uses_only_known_keys() {
     let root = tempfile::tempdir().expect("a directory");
     let example = read("quorate.toml");
-    let mut keys = 0;
-    let is_key = |line: &str| line.starts_with('#') && !line.starts_with("# ") && line.contains(" = ");
-    for commented in example.lines().filter(|line| is_key(line)) {
-        keys += 1;
-        let key = commented.trim_start_matches('#').split(" = ").next().expect("a key");
-        let others = example.lines().filter(|line| !line.starts_with(&format!("{key} =")));
-        let lines: Vec<&str> = others.chain([commented.trim_start_matches('#')]).collect();
-        let file = write_file(&root, "quorate.toml", &lines.join("\n"));
-        let options = quorate_server::config::from_file(Path::new(&file));
-        assert!(options.is_ok(), "{commented}: {options:?}");
-    }
-    assert!(keys > 10, "the example has commented-out keys");
+    let lines =
+        example.lines().map(|line| line.strip_prefix('#').filter(|rest| !rest.starts_with(' ')).unwrap_or(line));
+    let enabled = lines.collect::<Vec<_>>().join("\n");
+    assert!(enabled.contains("\nlisten = "));
+    let options = quorate_server::config::from_file(Path::new(&write_file(&root, "quorate.toml", &enabled)));
+    quorate_server::config::Settings::new(options.expect("known keys, each once")).expect("they fit together");
     let (mut node, file) = (Node::new(root.path(), "data", &[]), write_file(&root, "quorate.toml", &example));
     let mut command = quorate(&["serve", "--config", &file, "--port", &node.port.to_string()]);
     command.arg("--data-dir").arg(&node.directory);
     node.spawn(command);
     node.wait_ready();
+}
+
+/// A first start would fix the node's name and its cluster's settings before the operator has chosen them.
+#[test]
+fn the_package_restarts_the_node_on_an_upgrade_but_does_not_start_it_on_installation() {
+    let root = tempfile::tempdir().expect("a directory");
+    let log = root.path().join("log");
+    for program in ["systemd-sysusers", "install", "deb-systemd-helper", "deb-systemd-invoke", "systemctl"] {
+        let text = format!("#!/bin/sh\necho \"$*\" >> {}\n[ \"$1\" != debian-installed ]", log.display());
+        fs::set_permissions(write_file(&root, program, &text), fs::Permissions::from_mode(0o755)).expect("sets");
+    }
+    let script = write_file(&root, "postinst", &read("debian/postinst").replace("/run/systemd/system", "/"));
+    let calls = |previous: &str| {
+        let mut shell = Command::new("/bin/sh");
+        into_result(run(shell.args([&script, "configure", previous]).env("PATH", root.path()))).expect("succeeds");
+        fs::read_to_string(&log).expect("reads")
+    };
+    let first = calls("");
+    assert!(!first.contains("start") && !first.contains("enable"), "{first}");
+    assert!(calls("0.3.0").contains("\nrestart quorate.service"));
+}
+
+#[test]
+fn the_procedures_for_kubernetes_agree_with_its_files() {
+    let manual = super::manual::read("docs/containers.md");
+    for undone_by_apply in ["kubectl scale", "kubectl set", "kubectl edit", "kubectl patch", "kubectl rollout undo"] {
+        assert!(!manual.lines().any(|line| line.starts_with(undone_by_apply)), "{undone_by_apply}");
+    }
+    let names = manual.lines().find(|line| line.contains("*.quorate-peers.NAMESPACE.svc")).expect("the names");
+    for (directory, file) in [("base", "stateful-set.yaml"), ("backup", "backup.yaml")] {
+        let kustomization = read(&format!("kubernetes/{directory}/kustomization.yaml"));
+        assert!(kustomization.contains("../components/image") && !kustomization.contains("images:"), "{directory}");
+        let manifest = read(&format!("kubernetes/{directory}/{file}"));
+        let hosts = manifest.lines().filter_map(|line| line.trim().strip_prefix("value: ")?.strip_suffix(":8080"));
+        for host in hosts.map(|host| host.trim_start_matches("dns://")) {
+            let name = host.replace("$(POD_NAMESPACE)", "NAMESPACE").replace("$(POD_NAME)", "*");
+            assert!(names.split_whitespace().any(|covered| covered == name), "the certificate must cover {name}");
+        }
+    }
 }
 
 /// Both `systemd-analyze` commands report problems through their exit code.
