@@ -13,7 +13,7 @@ fn validity(runtime: &Runtime) -> Option<Validity> {
     runtime.tls.as_ref().and_then(Tls::validity)
 }
 
-/// Returns why nobody can connect to this node, if its certificate is out of date.
+/// Returns why clients and peers cannot connect to this node, if its certificate is out of date.
 pub(super) fn lapse(runtime: &Runtime) -> Option<String> {
     validity(runtime)?.lapse(SystemTime::now())
 }
