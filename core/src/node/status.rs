@@ -155,6 +155,19 @@ impl<S: Storage> Node<S> {
         self.peer_stores.replaced(&self.membership, self.layouts.newest()).map(|member| &member.node)
     }
 
+    /// Returns the addresses from which this node needs a response to join its cluster, or to rejoin it.
+    #[must_use]
+    pub fn awaited_addresses(&self) -> Vec<Address> {
+        if self.membership.peers().next().is_none() {
+            return self.joining.polls.silent().cloned().collect();
+        }
+        if self.local_store.is_confirmed() {
+            return Vec::new();
+        }
+        let owners = self.membership.peers().filter(|member| self.layouts.newest().is_owner(&member.node));
+        owners.map(|member| member.address.clone()).collect()
+    }
+
     /// Returns the seeds that belong to another cluster.
     pub fn foreign_seeds(&self) -> impl ExactSizeIterator<Item = &Address> {
         self.joining.polls.foreign()

@@ -18,6 +18,8 @@ pub struct NodeWarning {
 impl NodeWarning {
     /// Some of the node's seeds belong to another cluster.
     pub const FOREIGN_SEEDS: &str = "foreign_seeds";
+    /// The node cannot connect to its seeds or its cluster, or they cannot connect back.
+    pub const JOIN_FAILED: &str = "join_failed";
     /// Another process runs under the node's id.
     pub const DUPLICATE_NODE: &str = "duplicate_node";
     /// Owners have new stores, and no majority is left to readmit them.

@@ -164,7 +164,12 @@ impl Seeds {
     }
 
     fn have_all_responded(&self) -> bool {
-        self.targets().into_iter().all(|address| self.has_responded(address))
+        self.silent().next().is_none()
+    }
+
+    /// Yields the polled addresses that have not responded.
+    pub(super) fn silent(&self) -> impl Iterator<Item = &Address> {
+        self.targets().into_iter().filter(|address| !self.has_responded(address))
     }
 
     /// Returns the seeds, and once they have all responded, the nodes that the reports name. A listing may be partial, so

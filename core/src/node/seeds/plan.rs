@@ -91,13 +91,11 @@ impl Seeds {
         // A silent seed may be a member of the cluster that this node was in before it lost its disk. Several initial
         // nodes rarely lose their disks together.
         let is_stale = context.start.discovery.initial_nodes.len() > 1 && polled_for >= STALE_AFTER;
-        match self.targets().into_iter().find(|seed| !self.has_responded(seed)) {
-            Some(silent) if !is_stale && context.start.discovery.service.is_some() => {
-                Some(format!("{silent} is listed, but has not responded; if that node is gone, remove its entry"))
-            }
-            Some(silent) if !is_stale => Some(format!(
-                "{silent} has not responded; to bootstrap a new cluster, start all seeds, or one node without seeds"
+        match self.silent().next() {
+            Some(silent) if !is_stale && context.start.discovery.service.is_some() => Some(format!(
+                "{silent} is listed, but has not responded; start it, or remove its entry if it is permanently gone"
             )),
+            Some(silent) if !is_stale => Some(format!("{silent} has not responded, and a new cluster needs all seeds")),
             _ if polled_for < BOOTSTRAP_DELAY => Some("it bootstraps one unless a cluster makes contact first".into()),
             _ => None,
         }
@@ -108,7 +106,9 @@ impl Seeds {
         let discovery = &context.start.discovery;
         let Some((first, others)) = discovery.initial_nodes.split_first() else {
             if discovery.service == Some(Service::Registry) {
-                return Some("the registry lists no member; to bootstrap a new cluster, set --initial-nodes".into());
+                let remedy = "start the cluster's nodes, or check --discovery-service. Only to bootstrap a new \
+                              cluster, set --initial-nodes";
+                return Some(remedy.into());
             }
             return self.superior(context).map(|best| format!("{} is to bootstrap one", best.node));
         };

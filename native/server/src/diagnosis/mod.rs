@@ -5,6 +5,7 @@ pub(crate) mod certificates;
 pub(crate) mod clocks;
 pub(crate) mod cluster;
 mod disk;
+mod join;
 pub(crate) mod quorum;
 mod readmission;
 pub(crate) mod redundancy;
@@ -37,7 +38,7 @@ pub(crate) async fn not_ready(runtime: &Runtime) -> Result<Option<String>, NoRes
         let readmission = || node.awaits_readmission().then(|| describe_readmission(node));
         node.not_ready().or_else(readmission).or_else(|| quorum::missing(node))
     };
-    match runtime.node(of_node).await? {
+    match join::explain(runtime, runtime.node(of_node).await?).await? {
         None => Ok(runtime.inspect_strong(Strong::not_ready).await?.map(String::from)),
         reason => Ok(reason),
     }
@@ -71,10 +72,12 @@ pub(crate) async fn warnings(runtime: &Runtime, given: Arc<Options>) -> Result<V
     let unavailable = quorum::describe_outage(runtime).await?;
     let disk = disk::warning(runtime).map(|(code, message)| (code, Some(message)));
     let certificates = certificates::warnings(runtime);
+    let join_failure = join::warning(runtime).await?;
     let collect = move |node: &Node<Store>| {
         let faults = [
             (NodeWarning::DUPLICATE_NODE, node.duplicate_warning()),
             (NodeWarning::FOREIGN_SEEDS, node.foreign_seeds_warning()),
+            (NodeWarning::JOIN_FAILED, join_failure),
             (NodeWarning::READMISSION_BLOCKED, readmission::blocked(node)),
             (NodeWarning::TRANSFER_STALLED, node.blocked_pull_warning().or_else(|| describe_stall(stalled_for))),
             (NodeWarning::REGION_LAGGING, lagging),

@@ -22,6 +22,7 @@ use super::credentials::Proven;
 use super::frame::{self, FrameError};
 use super::greeting::DIFFERENT_SECRETS;
 use super::handshake::{self, HELLO_BYTES_MAX, HandshakeError, Hello, Lane, Offer, Verdict};
+use super::last_dial::{DialOutcome, LastDial};
 use super::secret::{Key, Proof, Side};
 use super::socket::{Reset, Socket};
 use super::{Receive, Shared, Warning, credentials};
@@ -82,12 +83,13 @@ pub(super) struct Dialer<R> {
     shared: Arc<Shared<R>>,
     pub(super) address: Address,
     pub(super) lane: Lane,
+    pub(super) last: LastDial,
     handshake_timeout: Duration,
 }
 
 impl<R: Receive> Dialer<R> {
-    pub(super) const fn new(shared: Arc<Shared<R>>, address: Address, lane: Lane) -> Self {
-        Self { shared, address, lane, handshake_timeout: HANDSHAKE_TIMEOUT_MIN }
+    pub(super) fn new(shared: Arc<Shared<R>>, address: Address, lane: Lane) -> Self {
+        Self { shared, address, lane, last: LastDial::default(), handshake_timeout: HANDSHAKE_TIMEOUT_MIN }
     }
 
     pub(super) async fn connect(&mut self) -> Result<Open, ConnectError> {
@@ -96,7 +98,25 @@ impl<R: Receive> Dialer<R> {
             Err(ConnectError::Unresponsive) => (self.handshake_timeout * 2).min(HANDSHAKE_TIMEOUT_MAX),
             _ => HANDSHAKE_TIMEOUT_MIN,
         };
+        self.record(&result);
         result
+    }
+
+    /// Records an attempt, and logs its error unless that repeats the previous one.
+    fn record(&self, result: &Result<Open, ConnectError>) {
+        let is_new = self.last.record(match result {
+            Ok(open) => DialOutcome::Connected(open.peer.clone()),
+            Err(ConnectError::Refused { .. }) => DialOutcome::Rejected,
+            Err(error) => DialOutcome::Failed(error.to_string()),
+        });
+        match result {
+            // The address belongs to another service, or one of the nodes is misconfigured.
+            Err(error @ (ConnectError::Tls(_) | ConnectError::NotUpgraded(_))) if is_new => {
+                tracing::warn!("{}: {error}", self.address);
+            }
+            Err(error) if is_new => tracing::debug!("{} ({:?}): {error}", self.address, self.lane),
+            _ => {}
+        }
     }
 
     /// Tries the secrets in turn: during a rotation, the peer may have only some of them.

@@ -17,6 +17,7 @@ use super::ack::{Acks, Flight, Windowed};
 use super::dial::{CONNECT_TIMEOUT, ConnectError, Dialer, Open};
 use super::frame::{KEEPALIVE_INTERVAL, Writer};
 use super::handshake::{Lane, Offer};
+use super::last_dial::LastDial;
 use super::{Receive, Shared, locked};
 
 /// The maximum number of parcels queued for one connection. Further ones are dropped.
@@ -83,6 +84,7 @@ pub(super) struct Link {
     waiting_bytes: Arc<AtomicUsize>,
     /// Cuts a backoff short when the peer is known to be alive.
     woken: Arc<Notify>,
+    pub(super) last_dial: LastDial,
 }
 
 /// The reason why a parcel was not queued.
@@ -97,10 +99,9 @@ impl Link {
     /// Starts a link to an address. It ends by itself when idle.
     pub(super) fn start<R: Receive>(shared: Arc<Shared<R>>, address: Address, lane: Lane) -> Self {
         let (queue, waiting) = mpsc::channel(QUEUE_PARCELS_MAX);
-        let link = Self { queue, waiting_bytes: Arc::default(), woken: Arc::default() };
         let dialer = Dialer::new(shared.clone(), address, lane);
-        let task =
-            Task { queue: Queue { shared, waiting, lane }, dialer, woken: link.woken.clone(), last_failure: None };
+        let link = Self { queue, waiting_bytes: Arc::default(), woken: Arc::default(), last_dial: dialer.last.clone() };
+        let task = Task { queue: Queue { shared, waiting, lane }, dialer, woken: link.woken.clone() };
         tokio::spawn(task.run_to_the_end());
         link
     }
@@ -153,8 +154,6 @@ struct Task<R> {
     queue: Queue<R>,
     dialer: Dialer<R>,
     woken: Arc<Notify>,
-    /// The last logged failure, to suppress repeats.
-    last_failure: Option<String>,
 }
 
 impl<R: Receive> Task<R> {
@@ -174,7 +173,6 @@ impl<R: Receive> Task<R> {
             let Some(first) = self.queue.skip_stale(Some(first)) else { continue };
             match Box::pin(self.dialer.connect()).await {
                 Ok(open) => {
-                    self.last_failure = None;
                     let opened = Instant::now();
                     match self.send_over(open, first).await {
                         Ended::Unused => return,
@@ -188,7 +186,9 @@ impl<R: Receive> Task<R> {
                 Err(error) => {
                     self.queue.discard(&first);
                     drop(first);
-                    self.note_failure(&error).await;
+                    if let ConnectError::Refused { node, reason } = &error {
+                        self.queue.shared.receiver.refused(node, &self.dialer.address, reason).await;
+                    }
                     // The timeout has served as the backoff. A further delay would slow recovery from a partition.
                     if matches!(error, ConnectError::Unreachable | ConnectError::Unresponsive) {
                         continue;
@@ -249,23 +249,6 @@ impl<R: Receive> Task<R> {
                     None => return,
                 },
             }
-        }
-    }
-
-    async fn note_failure(&mut self, error: &ConnectError) {
-        if let ConnectError::Refused { node, reason } = error {
-            self.queue.shared.receiver.refused(node, &self.dialer.address, reason).await;
-        }
-        let text = error.to_string();
-        if self.last_failure.as_ref() != Some(&text) {
-            match error {
-                // The address belongs to another service, or one of the nodes is misconfigured.
-                ConnectError::Tls(_) | ConnectError::NotUpgraded(_) => {
-                    tracing::warn!("{}: {text}", self.dialer.address);
-                }
-                _ => tracing::debug!("{} ({:?}): {text}", self.dialer.address, self.dialer.lane),
-            }
-            self.last_failure = Some(text);
         }
     }
 }

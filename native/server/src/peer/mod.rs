@@ -10,6 +10,7 @@ mod frame;
 mod greeting;
 mod handshake;
 mod inbound;
+mod last_dial;
 mod link;
 mod secret;
 mod socket;
@@ -43,6 +44,7 @@ use tokio::sync::watch;
 use crate::config::PeerCompression;
 pub(crate) use handshake::{Lane, PATH, UPGRADE};
 pub(crate) use inbound::Objection;
+pub(crate) use last_dial::{Dial, DialOutcome};
 pub(crate) use secret::{Secret, SecretError};
 pub(crate) use upgrade::upgrade;
 
@@ -233,6 +235,13 @@ impl<R: Receive> Peers<R> {
     /// Returns true if a node has an open connection to this one.
     pub(crate) fn is_connected(&self, node: &NodeId) -> bool {
         self.0.callers.contains(node)
+    }
+
+    /// Returns the latest result of connecting to an address, on any lane.
+    pub(crate) fn last_dial(&self, address: &Address) -> Option<Dial> {
+        let links = locked(&self.0.links);
+        let of_lane = |lane| links.get(&(address.clone(), lane))?.last_dial.get();
+        Lane::ALL.into_iter().filter_map(of_lane).max_by_key(|dial| dial.since)
     }
 
     /// Returns true if any node has an open connection to this one.

@@ -554,6 +554,11 @@ impl Runtime {
         self.peers.is_connected(node)
     }
 
+    /// Returns the latest result of connecting to a peer's address.
+    pub(crate) fn last_dial(&self, address: &Address) -> Option<peer::Dial> {
+        self.peers.last_dial(address)
+    }
+
     /// Returns this node's store.
     #[must_use]
     pub(crate) const fn store(&self) -> &Store {

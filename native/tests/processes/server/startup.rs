@@ -174,15 +174,43 @@ fn a_command_in_the_environment_of_a_node_reaches_that_node() {
 }
 
 #[test]
-fn a_node_whose_seed_is_down_logs_how_to_bootstrap() {
+fn a_node_whose_seed_is_down_reports_the_connection_error() {
     let root = tempfile::tempdir().expect("a directory");
     let mut nodes = ["node-1", "node-2"].map(|id| Node::new(root.path(), id, &[]));
     let addresses = nodes.each_ref().map(Node::address);
     let [first, second] = &mut nodes;
     second.start(&addresses);
-    second.wait_log("start all seeds, or one node without seeds");
+    assert_join_fails(second, &format!("it cannot reach {} (cannot connect: Connection refused", addresses[0]));
     first.start(&addresses);
-    second.wait_log("ready to serve");
+    second.wait_ready();
+    assert!(!second.get("/api/v1/status").json()["warnings"].to_string().contains("join_failed"));
+}
+
+/// Waits until the log warns of a cause, and checks that `/ready` names it too.
+fn assert_join_fails(node: &Node, cause: &str) {
+    node.wait_log(&format!("cannot join its cluster: {cause}"));
+    assert!(node.log().lines().any(|line| line.contains("WARN") && line.contains(cause)), "{}", node.log());
+    let ready = node.get("/ready");
+    assert!(ready.status == 503 && ready.message().contains(cause), "{}", ready.message());
+    assert!(!ready.message().contains("without seeds"), "{}", ready.message());
+}
+
+#[test]
+fn a_node_with_a_wrong_advertised_address_reports_that_its_seed_cannot_connect_back() {
+    let cluster = Cluster::start(1, &[]);
+    let mut nodes = ["new", "has-run-alone"].map(|id| cluster.node(id, &[]));
+    nodes[1].start_and_wait(&[]);
+    nodes[1].terminate();
+    for node in &mut nodes {
+        node.add_flags(&["--advertise", &format!("127.0.0.1:{}", free_port())]);
+        node.start(&cluster.addresses());
+    }
+    for node in &nodes {
+        let (seed, advertised) = (cluster.nodes[0].address(), node.flag("--advertise"));
+        let cause =
+            format!("it has reached {seed}, but no connection came back to its advertised address {advertised}");
+        assert_join_fails(node, &cause);
+    }
 }
 
 #[test]

@@ -70,6 +70,7 @@ fn warned(group: &Group<'_>, warnings: &[&NodeWarning]) -> Draft {
         NodeWarning::CLOCK_SKEW => own("clock", "clocks", "skewed"),
         NodeWarning::REDUNDANCY_LOST => "Keys have too few replicas".into(),
         NodeWarning::FOREIGN_SEEDS => has("seeds in another cluster"),
+        NodeWarning::JOIN_FAILED => group.is("unable to join the cluster"),
         NodeWarning::DUPLICATE_NODE => has("a duplicate"),
         NodeWarning::READMISSION_BLOCKED => has("too few owners to readmit a new disk"),
         NodeWarning::TRANSFER_STALLED => has("a stalled transfer"),
