@@ -257,10 +257,9 @@ pub const STRONG_HISTORY_BYTES_MAX: u64 = 256 * 1_024 * 1_024;
 pub(crate) const STRONG_HISTORY_RETENTIONS: RangeInclusive<Duration> =
     Duration::from_secs(1)..=Duration::from_hours(168);
 /// The heartbeat intervals of Raft that may be configured.
-pub(crate) const RAFT_HEARTBEAT_INTERVALS: RangeInclusive<Duration> =
-    Duration::from_millis(10)..=Duration::from_secs(5);
+pub const RAFT_HEARTBEAT_INTERVALS: RangeInclusive<Duration> = Duration::from_millis(10)..=Duration::from_secs(5);
 /// Longest election timeout of Raft. A recovery from quorum loss must outwait an election within its own timeout.
-pub(crate) const RAFT_ELECTION_TIMEOUT_MAX: Duration = Duration::from_secs(10);
+pub const RAFT_ELECTION_TIMEOUT_MAX: Duration = Duration::from_secs(10);
 /// The sizes of the Raft log that may be configured, in bytes. The log is held in memory.
 pub(crate) const RAFT_LOG_SIZES: RangeInclusive<usize> = 1 << 20..=1 << 30;
 /// Bytes of unapplied Raft entries on a leader above which puts wait. Other transactions wait above 1.5 times this.

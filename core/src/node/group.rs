@@ -6,14 +6,17 @@ use core::time::Duration;
 use super::context::Context;
 use crate::id::{ActorId, GroupId, NodeId};
 use crate::layout::{Change, Group, Layout};
+use crate::limits;
 use crate::membership::{Member, Membership};
 use crate::planted::planted;
 use crate::sorted::SortedMap;
 use crate::storage::Storage;
 use crate::time::Time;
 
-/// The time after which a named group that has not opened is replaced, since its initial members may be lost.
-const OPEN_TIMEOUT: Duration = Duration::from_secs(10);
+/// The least time after which a named group that has not opened is replaced, since its initial members may be lost.
+const OPEN_TIMEOUT_MIN: Duration = Duration::from_secs(10);
+/// The most that it grows to. That allows for two elections under the longest election timeout.
+const OPEN_TIMEOUT_MAX: Duration = limits::RAFT_ELECTION_TIMEOUT_MAX.saturating_mul(5);
 /// The time for which this node keeps proposing a group that an operator requested.
 const PROPOSE_FOR: Duration = Duration::from_secs(30);
 
@@ -32,6 +35,10 @@ pub(super) struct GroupState {
     served: Option<GroupId>,
     /// The group that is named but not open, and the time at which this node first saw it.
     named: Option<(GroupId, Time)>,
+    /// The number of named groups that were replaced before they opened.
+    replaced: u32,
+    /// The time that an election takes under this node's settings.
+    pub(super) election_time: Duration,
     /// The group that an operator requested, and the time until which it is proposed.
     wanted: Option<(Group, Time)>,
     /// The time of this node's first timer.
@@ -99,15 +106,26 @@ impl GroupState {
             if self.leads == Some(group.id) {
                 return Some(Change::Group(Group { is_open: true, ..group }));
             }
-            let (_, since) = *self.named.take_if(|(named, _)| *named == group.id).get_or_insert((group.id, now));
-            self.named = Some((group.id, since));
+            if self.named.take_if(|(named, _)| *named != group.id).is_some() {
+                self.replaced = self.replaced.saturating_add(1);
+            }
+            let (_, since) = *self.named.get_or_insert((group.id, now));
             // A successor group holds all strong keys, so only an operator may abandon it.
-            if group.heir_of.is_some() || now.since(since) < OPEN_TIMEOUT {
+            if group.heir_of.is_some() || now.since(since) < self.open_timeout() {
                 return None;
             }
         }
         let id = GroupId(context.rng.u128());
         new_group(membership, layout, id).map(Change::Group)
+    }
+
+    /// Returns the time that a named group has to open: two elections, in case of a split vote. It grows with each
+    /// failure, because the initial members may have a longer election timeout than this node.
+    fn open_timeout(&self) -> Duration {
+        OPEN_TIMEOUT_MIN
+            .saturating_mul(self.replaced)
+            .max(self.election_time * 2)
+            .clamp(OPEN_TIMEOUT_MIN, OPEN_TIMEOUT_MAX)
     }
 
     /// Returns a change that restores the group this node has led, if the layout's group is unknown because the part of

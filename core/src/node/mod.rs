@@ -80,6 +80,7 @@ use crate::broadcast::Broadcast;
 use crate::effects::Outputs;
 use crate::layout::{History, Layout};
 use crate::membership::{Member, Membership, State};
+use crate::raft::RaftSettings;
 use crate::rng::Rng;
 use crate::storage::Storage;
 use crate::time::Time;
@@ -186,6 +187,11 @@ impl<S: Storage> Node<S> {
     /// its cluster would have made contact. Call it before the first step.
     pub const fn listen_until(&mut self, until: Time) {
         self.joining.listens_until = until;
+    }
+
+    /// Makes the node allow for elections under these settings. Call it before the first step.
+    pub fn note_raft_settings(&mut self, settings: &RaftSettings) {
+        self.group.election_time = settings.election_time();
     }
 
     /// Sets the sampling interval for [`crate::config::Trace::Followed`]: in each interval, one message without a prior

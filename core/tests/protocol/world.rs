@@ -238,6 +238,11 @@ fn all_invariants_hold_with_differing_raft_settings() {
 }
 
 #[test]
+fn all_invariants_hold_with_any_raft_timeouts() {
+    swarm(Mode::Strong, &[Feature::RaftTimeouts], 0, repetitions(4, 8));
+}
+
+#[test]
 fn healed_nodes_make_progress_although_others_never_recover() {
     let tally = swarm(Mode::Liveness, &[], 0, repetitions(4, 15));
     assert!(tally.faults.contains_key(&Fault::Crash), "{:?}", tally.faults);

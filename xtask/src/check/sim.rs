@@ -42,13 +42,14 @@ const MODES: [Mode; 5] = [
 ];
 /// The number of `--slow-links` seeds in a sweep. The protocol tests run fixed ones.
 const SLOW_LINK_SEEDS: u64 = 1_000;
-/// The feature flags of `quorate sim`.
+/// The feature flags of `quorate sim`, except `--raft-timeouts`, whose long elections would leave the others little to do.
 const FEATURES: [&str; 6] = ["--regions", "--feed", "--raft-settings", "--slow-reads", "--key-discovery", "--registry"];
 /// The features that a sweep runs together. Each occurs without the others too, so that none hides a fault of another.
-const COMBINATIONS: [&[&str]; 8] = [
+const COMBINATIONS: [&[&str]; 9] = [
     &["--regions"],
     &["--feed"],
     &["--raft-settings"],
+    &["--raft-timeouts"],
     &["--slow-reads", "--key-discovery"],
     &["--registry"],
     &["--regions", "--feed"],

@@ -17,12 +17,21 @@ pub enum Feature {
     KeyDiscovery,
     /// See [`Environment::registry`].
     Registry,
+    /// See [`Environment::raft_timeouts`].
+    RaftTimeouts,
 }
 
 impl Feature {
     /// All features.
-    pub const ALL: [Self; 6] =
-        [Self::Regions, Self::Feed, Self::RaftSettings, Self::SlowReads, Self::KeyDiscovery, Self::Registry];
+    pub const ALL: [Self; 7] = [
+        Self::Regions,
+        Self::Feed,
+        Self::RaftSettings,
+        Self::SlowReads,
+        Self::KeyDiscovery,
+        Self::Registry,
+        Self::RaftTimeouts,
+    ];
 
     /// Returns its name in links, which is also its flag of `quorate sim`.
     #[must_use]
@@ -34,6 +43,7 @@ impl Feature {
             Self::SlowReads => "slow-reads",
             Self::KeyDiscovery => "key-discovery",
             Self::Registry => "registry",
+            Self::RaftTimeouts => "raft-timeouts",
         }
     }
 
@@ -56,6 +66,8 @@ pub struct Environment {
     pub key_discovery: bool,
     /// True if nodes find each other through an unreliable registry instead of seeds.
     pub registry: bool,
+    /// True if the heartbeat intervals and election timeouts come from their whole ranges.
+    pub raft_timeouts: bool,
 }
 
 impl Environment {
@@ -65,6 +77,7 @@ impl Environment {
             slow_reads: features.contains(&Feature::SlowReads),
             key_discovery: features.contains(&Feature::KeyDiscovery),
             registry: features.contains(&Feature::Registry),
+            raft_timeouts: features.contains(&Feature::RaftTimeouts),
         }
     }
 }

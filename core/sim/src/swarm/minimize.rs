@@ -242,7 +242,7 @@ impl Search<'_> {
 }
 
 /// Simplifications of a setting. One that changes nothing costs no run.
-const SIMPLER: [fn(&mut Setting); 16] = [
+const SIMPLER: [fn(&mut Setting); 17] = [
     |setting| setting.network = Network::default(),
     |setting| setting.network.loss_per_million = 0,
     |setting| setting.network.duplicate_per_million = 0,
@@ -258,6 +258,7 @@ const SIMPLER: [fn(&mut Setting); 16] = [
     |setting| setting.replication = Replication::default(),
     |setting| setting.placement = Setting::default().placement,
     |setting| setting.environment.raft_settings = false,
+    |setting| setting.environment.raft_timeouts = false,
     |setting| setting.environment.slow_reads = false,
     |setting| setting.environment.key_discovery = false,
     |setting| setting.environment.registry = false,

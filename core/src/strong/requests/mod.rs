@@ -72,7 +72,13 @@ impl Requests {
     pub(super) fn new<S>(context: &mut Context<S>) -> Self {
         let keys = IdempotencyKeys::new(context.rng.u128());
         let reads = Reads::new(context.rng.u64() >> 1, context.bugs());
-        let pending = Pending::new(context.rng.u64() >> 1, keys, context.config().request_timeout, context.bugs());
+        let pending = Pending::new(
+            context.rng.u64() >> 1,
+            keys,
+            context.config().request_timeout,
+            &context.settings,
+            context.bugs(),
+        );
         Self {
             pending,
             reads,

@@ -12,6 +12,7 @@ use crate::id::Token;
 use crate::lease::Lease;
 use crate::limits;
 use crate::planted::{Planted, planted};
+use crate::raft::RaftSettings;
 use crate::raft::{Index, LogId, Term};
 use crate::storage::StorageError;
 use crate::strong::context::Context;
@@ -25,8 +26,10 @@ use crate::transaction::{
 
 /// The time after which a forwarded request without a response is retried, possibly at another node.
 const RETRY_AFTER: Duration = Duration::from_secs(1);
-/// The timeout of a recovery from quorum loss.
-const RECOVERY_TIMEOUT: Duration = Duration::from_secs(30);
+/// The shortest timeout of a recovery from quorum loss.
+const RECOVERY_TIMEOUT_MIN: Duration = Duration::from_secs(30);
+/// The time that a recovery has to open its group, after it has waited for elections.
+const RECOVERY_MARGIN: Duration = Duration::from_secs(10);
 /// The maximum time that a watch request stays open.
 const WATCH_TIMEOUT_MAX: Duration = Duration::from_secs(4);
 /// The time without a change after which the leader is confirmed.
@@ -51,14 +54,23 @@ pub(in crate::strong) struct Pending {
     forwarded: Forwarded,
     keys: IdempotencyKeys,
     timeout: Duration,
+    recovery_timeout: Duration,
     bugs: Planted,
 }
 
 impl Pending {
     /// Numbers requests from `first` on, so that responses to an earlier process are not mistaken for responses to this
     /// one.
-    pub(super) fn new(first: u64, keys: IdempotencyKeys, timeout: Duration, bugs: Planted) -> Self {
-        Self { next: first, keys, timeout, bugs, ..Self::default() }
+    pub(super) fn new(
+        first: u64,
+        keys: IdempotencyKeys,
+        timeout: Duration,
+        raft: &RaftSettings,
+        bugs: Planted,
+    ) -> Self {
+        // The survivors may report the lost leader for one election time, and must then report none for another.
+        let recovery_timeout = (raft.election_time() * 2 + RECOVERY_MARGIN).max(RECOVERY_TIMEOUT_MIN);
+        Self { next: first, keys, timeout, recovery_timeout, bugs, ..Self::default() }
     }
 
     pub(in crate::strong) fn count(&self) -> usize {
@@ -135,7 +147,7 @@ impl Pending {
                 timeout = self.add_watch(now, number, WatchFormat::Events { values: *values }, timeout);
                 query = StrongQuery::Watch { range: range.clone(), since: Some(*since) };
             }
-            StrongQuery::Recover { .. } => timeout = RECOVERY_TIMEOUT,
+            StrongQuery::Recover { .. } => timeout = self.recovery_timeout,
             _ => {}
         }
         let (until, attempts) = (now + timeout, u32::from(self.was_proposed(&caller)));
@@ -426,7 +438,7 @@ mod tests {
     const UNKNOWN: StrongError = StrongError::NoMajority { write: true };
 
     fn requests() -> Pending {
-        Pending::new(0, IdempotencyKeys::new(0), Duration::from_secs(5), Planted::default())
+        Pending::new(0, IdempotencyKeys::new(0), Duration::from_secs(5), &RaftSettings::default(), Planted::default())
     }
 
     fn write() -> StrongQuery {

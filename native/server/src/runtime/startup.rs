@@ -30,6 +30,7 @@ impl StateMachines {
             wall: clock.wall(),
         };
         let mut node = Node::start(clock.now(), start, store.clone(), rng.fork())?;
+        node.note_raft_settings(&settings.raft);
         let shard = |index| Shard::start(clock.now(), shard_start(settings, &node, index), store.keys_only());
         let shards = (0..u32::from(settings.shards)).map(shard).collect::<Result<Vec<_>, _>>()?;
         // The control plane waits for the report of the strong keys, but not for those of the shards.

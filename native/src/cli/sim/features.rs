@@ -16,6 +16,9 @@ pub(super) struct FeatureFlags {
     /// Give each node Raft settings of its own
     #[arg(long)]
     raft_settings: bool,
+    /// Draw Raft's heartbeat intervals and election timeouts from their whole ranges
+    #[arg(long)]
+    raft_timeouts: bool,
     /// Make work wait for rows that the disks have not loaded
     #[arg(long)]
     slow_reads: bool,
@@ -36,6 +39,7 @@ impl FeatureFlags {
             Feature::SlowReads => self.slow_reads,
             Feature::KeyDiscovery => self.key_discovery,
             Feature::Registry => self.registry,
+            Feature::RaftTimeouts => self.raft_timeouts,
         };
         Feature::ALL.into_iter().filter(is_enabled).collect()
     }

@@ -22,6 +22,8 @@ const SYNC_MAX: Duration = Duration::from_millis(600);
 const LINK_LATENCY_MAX: Duration = Duration::from_millis(150);
 /// The time after a fault within which requests must succeed again, on fast disks and links.
 const RECOVERS_WITHIN: Duration = Duration::from_secs(5);
+/// The number of election timeouts that are allowed instead, if they take longer.
+const RECOVERY_ELECTION_TIMEOUTS: u32 = 5;
 /// The extra hops allowed for recovery. Several elections fail before the election timeout has adapted to a slow disk.
 const RECOVERY_HOPS: u32 = 40;
 /// The time that the Raft group's clock may lose in a restart.
@@ -123,7 +125,7 @@ impl Conditions {
         if self.has_restarted && !self.wrong_clocks.is_empty() && log.configuration.has_quorum(has_wrong_clock) {
             self.misled_at = Some(cluster.now);
         }
-        if self.is_smooth && self.leader.is_some() && self.disturbed_at + RECOVERS_WITHIN <= cluster.now {
+        if self.is_smooth && self.leader.is_some() && self.disturbed_at + recovers_within(cluster) <= cluster.now {
             self.has_restarted = false;
         }
     }
@@ -207,7 +209,7 @@ impl Conditions {
     ) -> bool {
         let Self { disturbed_at, reconfigured_at, .. } = *self;
         let has_recovered =
-            disturbed_at.max(reconfigured_at) + RECOVERS_WITHIN + cluster.hop() * RECOVERY_HOPS <= sent_at;
+            disturbed_at.max(reconfigured_at) + recovers_within(cluster) + cluster.hop() * RECOVERY_HOPS <= sent_at;
         let is_member = |host: &HostIndex| {
             let Some((control, newest)) = cluster.hosts[*host].control().zip(cluster.rings()) else { return false };
             let group = newest.layout().group().filter(|group| group.is_open).map(|group| group.id);
@@ -255,6 +257,12 @@ impl Conditions {
         let replica = cluster.hosts[host].strong().and_then(Strong::replica);
         replica.is_some_and(|(_, member_id)| self.doubtful.contains(&member_id))
     }
+}
+
+/// Returns the time after a fault within which requests must succeed again, on fast disks and links.
+fn recovers_within(cluster: &Cluster) -> Duration {
+    let timeouts = cluster.hosts.iter().map(|host| host.raft_settings.election_timeout * RECOVERY_ELECTION_TIMEOUTS);
+    timeouts.fold(RECOVERS_WITHIN, Duration::max)
 }
 
 /// Returns true if the process handles its inputs without delay, and its disks are within the documented limits.

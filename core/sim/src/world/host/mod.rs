@@ -201,11 +201,15 @@ impl Host {
             ..Config::default()
         };
         let stream = |part: &str| Rng::labelled(setting.seed, &format!("{part} of {node}"));
-        let raft_settings = if setting.environment.raft_settings {
+        let mut raft_settings = if setting.environment.raft_settings {
             super::raft_settings::draw(stream("raft settings"))
         } else {
             RaftSettings::default()
         };
+        if setting.environment.raft_timeouts {
+            let of_run = Rng::labelled(setting.seed, "raft timeouts");
+            raft_settings = super::raft_settings::with_any_timeouts(raft_settings, of_run, stream("raft timeouts"));
+        }
         let drive = Drive::new(stream("disk"), setting.sync_max);
         Self {
             state: ProcessState::Crashed,
@@ -326,7 +330,8 @@ impl Host {
         let wall = self.clock.read(now);
         let start =
             node::Start { node: self.node.clone(), address, config: self.config.clone(), seeds, discovery, wall };
-        let node = Node::start(now, start, disk(), self.rng.fork()).expect("a readable disk with intact rows");
+        let mut node = Node::start(now, start, disk(), self.rng.fork()).expect("a readable disk with intact rows");
+        node.note_raft_settings(&self.raft_settings);
         let mut shards: Vec<_> = (0..SHARDS)
             .map(|index| {
                 let start = shard::Start {
