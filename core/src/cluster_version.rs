@@ -29,6 +29,8 @@ impl ClusterVersion {
     pub const INDEPENDENT_REGIONS: Self = Self(19);
     /// The number of Raft voters depends on the sizes of the regions.
     pub(crate) const VOTERS_BY_REGION: Self = Self(19);
+    /// A member reports that its handler of a query has failed.
+    pub(crate) const FAILED_QUERIES: Self = Self(19);
     /// The highest version that this release supports.
     pub const NEWEST: Self = Self::KEPT_WRITES;
 

@@ -294,9 +294,9 @@ pub(crate) const EVENTS_GOSSIP_BYTES_MAX: usize = 8 * 1_024;
 pub(crate) const EVENTS_LATE_BYTES_MAX: usize = 64 * 1_024;
 /// Most bytes of events that one anti-entropy step sends. The next round picks up the rest.
 pub(crate) const EVENTS_COMPARED_BYTES_MAX: usize = 1_024 * 1_024;
-/// Most outgoing queries in flight per node. A receiver tracks the same number per sender.
+/// Most outgoing queries in flight per node. A receiver works on the same number per sender.
 pub const OUTGOING_QUERIES_MAX: usize = 16;
-/// Most incoming queries that a node tracks. At the limit, further ones are ignored.
+/// Most incoming queries that a node tracks. At the limit, a new one evicts a finished one, or is ignored.
 pub(crate) const INCOMING_QUERIES_MAX: usize = 256;
 /// Most members to which one query is sent at once.
 pub(crate) const QUERIES_SENT_AT_ONCE: usize = 64;

@@ -21,12 +21,13 @@ pub(super) enum Step {
 
 #[derive(Clone, Debug)]
 struct Received {
+    at: Time,
     until: Time,
     reply: Option<Reply>,
 }
 
-/// Incoming queries, each kept until its sender times out. Holds at most [`limits::OUTGOING_QUERIES_MAX`] per sender
-/// and [`limits::INCOMING_QUERIES_MAX`] in total.
+/// Incoming queries, each kept until its sender times out. At most [`limits::OUTGOING_QUERIES_MAX`] per sender await a
+/// reply. At [`limits::INCOMING_QUERIES_MAX`] in total, a new query evicts the oldest one that has a reply.
 #[derive(Clone, Debug, Default)]
 pub(super) struct IncomingQueries {
     received: SortedMap<(NodeId, QueryId), Received>,
@@ -38,12 +39,18 @@ impl IncomingQueries {
         if let Some(received) = self.received.get(&(from.clone(), query.id)) {
             return received.reply.clone().map_or(Step::Wait, Step::Cached);
         }
-        let from_sender = self.received.keys().filter(|(sender, _)| sender == from).count();
-        if from_sender >= limits::OUTGOING_QUERIES_MAX || self.received.len() >= limits::INCOMING_QUERIES_MAX {
+        let pending = self.received.iter().filter(|((sender, _), received)| sender == from && received.reply.is_none());
+        if pending.count() >= limits::OUTGOING_QUERIES_MAX {
             return Step::Wait;
         }
+        if self.received.len() >= limits::INCOMING_QUERIES_MAX {
+            let finished = self.received.iter().filter(|(_, received)| received.reply.is_some());
+            let oldest = finished.min_by_key(|(_, received)| received.at).map(|(key, _)| key.clone());
+            let Some(oldest) = oldest else { return Step::Wait };
+            self.received.remove(&oldest);
+        }
         let until = now + Duration::from_millis(query.timeout_ms.into());
-        self.received.insert((from.clone(), query.id), Received { until, reply: None });
+        self.received.insert((from.clone(), query.id), Received { at: now, until, reply: None });
         Step::Deliver
     }
 

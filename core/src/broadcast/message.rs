@@ -51,6 +51,8 @@ pub enum Reply {
     Health(Health),
     /// The name starts with `quorate.` but is not a built-in query of this release. A later release may define it.
     Unknown,
+    /// The application has failed to respond, so the member counts as missing. Requires `ClusterVersion::FAILED_QUERIES`.
+    Failed,
 }
 
 /// A broadcast message between two members.
@@ -181,6 +183,6 @@ pub struct QueryResult {
     pub id: QueryId,
     /// The replies, in order of arrival.
     pub replies: Vec<(NodeId, Reply)>,
-    /// The recipients that did not reply.
+    /// The recipients that did not reply, or whose application failed.
     pub missing: Vec<NodeId>,
 }

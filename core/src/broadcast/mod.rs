@@ -264,6 +264,11 @@ impl Broadcast {
         Ok(())
     }
 
+    /// Replies that the application has failed, so that the sender stops waiting.
+    pub(crate) fn report_failure(&mut self, now: Time, sender: &NodeId, id: QueryId, out: &mut Effects) {
+        self.reply(now, sender, id, Reply::Failed, out);
+    }
+
     /// Returns the retained events in ascending timestamp order.
     pub(crate) fn events(&self) -> impl Iterator<Item = &UserEvent> {
         self.log.events()

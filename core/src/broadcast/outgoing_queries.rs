@@ -99,7 +99,10 @@ impl OutgoingQueries {
         if let Some(waiting) = self.by_id.get_mut(&id)
             && waiting.pending.remove(from).is_some()
         {
-            waiting.replies.push((from.clone(), reply));
+            match reply {
+                Reply::Failed => waiting.missing.push(from.clone()),
+                reply => waiting.replies.push((from.clone(), reply)),
+            }
             if waiting.pending.is_empty() {
                 waiting.next = now;
             }

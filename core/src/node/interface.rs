@@ -108,6 +108,13 @@ pub enum Input {
         /// The response, at most [`crate::limits::EVENT_BYTES_MAX`].
         payload: Bytes,
     },
+    /// The application has failed to respond to a query that it received as [`Notification::Query`].
+    QueryFailed {
+        /// The node that sent the query.
+        requester: NodeId,
+        /// The query id.
+        id: QueryId,
+    },
     /// The process is shutting down gracefully. The node notifies the other members.
     Stop,
 }

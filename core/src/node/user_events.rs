@@ -101,6 +101,13 @@ impl UserEvents {
         execute(context, effects);
     }
 
+    /// Reports that the application has failed to respond to a query.
+    pub(super) fn report_failure(&mut self, context: &mut Context<impl Storage>, requester: &NodeId, id: QueryId) {
+        let mut effects = broadcast::Effects::default();
+        self.broadcast.report_failure(context.now(), requester, id, &mut effects);
+        execute(context, effects);
+    }
+
     pub(super) fn on_time(&mut self, context: &mut Context<impl Storage>, membership: &Membership) {
         let now = context.now();
         if self.next_wake() > now {

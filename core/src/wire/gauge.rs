@@ -17,6 +17,7 @@ const GROWN: &[(&str, u32, ClusterVersion)] = &[
     ("NodeMessage", 11, ClusterVersion::OWN_MESSAGES),
     ("ListMessage", 2, ClusterVersion::OWN_MESSAGES),
     ("RequestError", 18, ClusterVersion::KEPT_WRITES),
+    ("Reply", 3, ClusterVersion::FAILED_QUERIES),
     ("Edit", 5, ClusterVersion::WHOLE_KEYS),
     ("Content", 7, ClusterVersion::KEPT_WRITES),
     ("Scope", 3, ClusterVersion::KEPT_WRITES),

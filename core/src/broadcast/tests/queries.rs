@@ -145,6 +145,18 @@ fn an_unknown_reserved_query_gets_an_unknown_reply() {
 }
 
 #[test]
+fn finished_queries_do_not_count_against_the_limits() {
+    let mut cluster = Cluster::started(2, 6, 0);
+    for _ in 0..=limits::INCOMING_QUERIES_MAX {
+        cluster.send_query(0, query_request(HEALTH, limits::TIMEOUT_MAX, Audience::All)).expect("accepted");
+        cluster.run(SECOND / 10);
+        let (_, result) = cluster.query_result(0).expect("completed");
+        assert_eq!(result.replies.len(), 2, "{result:?}");
+        cluster.nodes[0].notifications.clear();
+    }
+}
+
+#[test]
 fn too_many_queries_are_rejected() {
     let mut cluster = Cluster::started(3, 5, 0);
     for _ in 0..limits::OUTGOING_QUERIES_MAX {

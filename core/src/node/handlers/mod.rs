@@ -10,6 +10,7 @@ mod proposals;
 use super::store_identities::StoreIdentity;
 use super::{FromShard, Input, Node};
 use crate::broadcast::BroadcastMessage;
+use crate::cluster_version::ClusterVersion;
 use crate::event::EventKind;
 use crate::id::NodeId;
 use crate::membership::{Membership, State};
@@ -57,6 +58,11 @@ impl<S: Storage> Node<S> {
             }
             Input::Respond { token, requester, id, payload } => {
                 self.user_events.respond(context, token, &requester, id, payload);
+            }
+            Input::QueryFailed { requester, id } => {
+                if self.layouts.newest().cluster_version() >= ClusterVersion::FAILED_QUERIES {
+                    self.user_events.report_failure(context, &requester, id);
+                }
             }
             Input::Stop => {
                 context.effects.event_as_cause(|| EventKind::Stopped);

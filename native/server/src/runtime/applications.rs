@@ -61,21 +61,22 @@ impl Applications {
         let _ = self.events.send(ReceivedEvent { event: event.into(), is_late });
     }
 
-    /// Sends the response to the control plane once it is known. If the handler fails, there is none. The core bounds
-    /// the number of queries in flight.
+    /// Sends the response to the control plane once it is known. The core bounds the number of queries in flight.
     pub(super) fn deliver_query(&self, query: IncomingQuery) {
         let (handler, control) = (self.handlers.get(&query.name).cloned(), self.control.clone());
         self.runtime.spawn(async move {
             let payload = match handler {
                 Some(handler) => {
                     let (result, url) = (handler.call(&query).await, &handler.remote.url);
-                    handler
-                        .failures
-                        .note(format_args!("get a response to the query {} from {url}", query.name), result)?
+                    handler.failures.note(format_args!("get a response to the query {} from {url}", query.name), result)
                 }
-                None => NULL,
+                None => Some(NULL),
             };
-            control.upgrade()?.send(ControlInput::Respond { to: query.from, id: query.id, payload }).await.ok()
+            let input = match payload {
+                Some(payload) => ControlInput::Respond { to: query.from, id: query.id, payload },
+                None => ControlInput::QueryFailed { from: query.from, id: query.id },
+            };
+            control.upgrade()?.send(input).await.ok()
         });
     }
 }

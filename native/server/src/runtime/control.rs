@@ -265,6 +265,7 @@ impl Machine for ControlMachine {
                 let token = self.new_token();
                 self.step(now, Input::Respond { token, requester: to, id, payload })
             }
+            ControlInput::QueryFailed { from, id } => self.step(now, Input::QueryFailed { requester: from, id }),
             ControlInput::Stop { notify } => {
                 let due = self.step(now, Input::Stop);
                 self.stopping = Some(notify);

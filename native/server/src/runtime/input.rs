@@ -58,6 +58,8 @@ pub(super) enum ControlInput {
     Query { request: QueryRequest, outcome: oneshot::Sender<Result<QueryResult, BroadcastSendError>> },
     /// The response of an application to a query from `to`.
     Respond { to: NodeId, id: QueryId, payload: Bytes },
+    /// The application has failed to respond to a query.
+    QueryFailed { from: NodeId, id: QueryId },
     /// A graceful shutdown. `notify` fires once the announcement has reached the transport.
     Stop { notify: oneshot::Sender<()> },
     /// An inspection of the state machine.

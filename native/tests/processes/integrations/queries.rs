@@ -1,5 +1,7 @@
 //! Applications respond to the cluster's queries.
 
+use std::time::{Duration, Instant};
+
 use axum::body::Bytes;
 use axum::http::StatusCode;
 use serde_json::{Value, json};
@@ -40,6 +42,11 @@ fn a_handler_gives_its_node_s_response_or_else_the_node_is_missing() {
     }
     let (target, headers, _) = application.requests.recv().expect("a request");
     assert_eq!((&*target, headers["x-quorate-from"].as_bytes()), ("/echo?a=b", &b"node-1"[..]));
+    let begun = Instant::now();
+    for _ in 0..20 {
+        assert_eq!(query("fails", &json!(1), 20_000)["missing"], json!(["node-2"]));
+        assert!(begun.elapsed() < Duration::from_secs(20), "a failed handler does not cost the timeout");
+    }
     for (name, cause) in [
         ("text", "not JSON"),
         ("large", "exceeds 8192 bytes"),

@@ -1,8 +1,5 @@
 //! The routes that broadcast user events and queries, and stream the events that this node receives. Payloads are
 //! opaque JSON.
-//!
-//! Every node responds to a user query with `null`, which only acknowledges it: nodes have no application handlers. The
-//! response to `quorate.health` is the node's health.
 
 use std::collections::BTreeSet;
 use std::convert::Infallible;
@@ -101,6 +98,7 @@ fn query_reply(reply: Reply) -> QueryReply {
             QueryReply { payload: to_raw_value(&health).ok(), ..QueryReply::default() }
         }
         Reply::Unknown => QueryReply { unknown: true, ..QueryReply::default() },
+        Reply::Failed => unreachable!("the core lists that member as missing"),
     }
 }
 
