@@ -73,7 +73,7 @@ fn request_rows() -> Vec<Row> {
         ("Delay of a body behind 32 KiB/s", seconds(server::BODY_TIMEOUT), "`408`"),
         ("Idle time of a connection", seconds(server::IDLE_MAX), CLOSED),
         ("`timeout_ms`", seconds(core::TIMEOUT_MAX), INVALID),
-        ("Key", size(core::KEY_BYTES_MAX), INVALID),
+        ("Key, or prefix of keys", size(core::KEY_BYTES_MAX), INVALID),
         (
             "Value, decompressed (`--max-value-size`)",
             format!("{}; at most {}", size(core::VALUE_BYTES_DEFAULT), size(core::VALUE_BYTES_MAX)),
@@ -170,6 +170,31 @@ fn stall(node: &Node, line: &str, rest: &str) -> TcpStream {
     let mut stream = TcpStream::connect(node.address()).expect("connects");
     stream.write_all(format!("{line} HTTP/1.1\r\nHost: localhost\r\n{rest}").as_bytes()).expect("writes");
     stream
+}
+
+#[test]
+fn every_route_rejects_a_prefix_that_is_longer_than_any_key() {
+    let cluster = Cluster::start(1, &[]);
+    let node = &cluster.nodes[0];
+    let prefix = "x".repeat(core::KEY_BYTES_MAX);
+    assert_eq!(node.get(&format!("/api/v1/keys?prefix={prefix}")).status, 200);
+    let interface = node.get("/openapi.json").json();
+    let mut targets = vec![("GET".to_owned(), "/api/v1/keys?order=key&".to_owned())];
+    for (path, methods) in interface["paths"].as_object().expect("paths") {
+        for (method, about) in methods.as_object().expect("methods") {
+            let mut parameters = about["parameters"].as_array().into_iter().flatten();
+            // The prefix of the Merkle tree selects positions.
+            if parameters.any(|parameter| parameter["name"] == "prefix") && !path.contains("merkle") {
+                targets.push((method.to_uppercase(), format!("{path}?")));
+            }
+        }
+    }
+    assert!(targets.len() > 8, "{targets:?}");
+    for (method, target) in targets {
+        let response = node.request(&method, &format!("{target}prefix={prefix}x"), &[], b"");
+        let message = response.message();
+        assert!(response.status == 400 && message.contains("at most 1024"), "{method} {target}: {message}");
+    }
 }
 
 #[test]

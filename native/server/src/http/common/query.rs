@@ -130,9 +130,18 @@ impl Query {
         }
     }
 
+    /// Returns the prefix of the selected keys; empty for all keys.
+    pub(crate) fn prefix(&self) -> Result<&str, ApiError> {
+        let (prefix, max) = (self.get("prefix").unwrap_or_default(), limits::KEY_BYTES_MAX);
+        if prefix.len() > max {
+            return Err(ApiError::invalid(format!("prefix has {} bytes, but a key has at most {max}", prefix.len())));
+        }
+        Ok(prefix)
+    }
+
     /// Returns the prefix of the keys to delete. An empty one needs `all=true`, because an unset variable is empty too.
     pub(crate) fn prefix_to_delete(&self) -> Result<&str, ApiError> {
-        let prefix = self.get("prefix").unwrap_or_default();
+        let prefix = self.prefix()?;
         match (prefix, self.flag("all")?) {
             ("", None | Some(false)) => Err(ApiError::invalid(
                 "the parameter prefix is missing or empty, and nothing was deleted: to delete every key, send all=true",

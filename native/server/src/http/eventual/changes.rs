@@ -48,7 +48,7 @@ struct Filter<'a> {
 pub(crate) async fn changes(State(app): State<Arc<App>>, request: Request) -> Result<Response, ApiError> {
     let (head, _) = request.into_parts();
     let query = Query::of(&head.uri)?;
-    let prefix = query.get("prefix").unwrap_or_default();
+    let prefix = query.prefix()?;
     check_prefix(&head.extensions, prefix)?;
     let timeout = query.bounded_timeout()?.unwrap_or(app.settings.core.request_timeout);
     let (filter, wait) = (Filter { prefix, limit: query.limit()?, timeout }, wait(&query)?);

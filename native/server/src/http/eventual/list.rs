@@ -65,7 +65,7 @@ pub(crate) const DELETE: &[Parameter] = &[
 /// Lists keys.
 pub(crate) async fn list(State(app): State<Arc<App>>, request: Request) -> Result<Response, ApiError> {
     let query = Query::of(request.uri())?;
-    check_prefix(request.extensions(), query.get("prefix").unwrap_or_default())?;
+    check_prefix(request.extensions(), query.prefix()?)?;
     let limit = query.limit()?;
     let as_feed = query.flag("feed")?.unwrap_or(false);
     let with_values = query.flag("values")?.unwrap_or(false) || as_feed;
@@ -195,7 +195,7 @@ impl App {
         };
         let after = query.get("after").map(parse).transpose()?;
         let timeout = query.bounded_timeout()?;
-        let prefix = query.get("prefix").unwrap_or_default().to_owned();
+        let prefix = query.prefix()?.to_owned();
         let account = Account::current();
         account.spend(self.page_bytes(detail)).await?;
         let request = ListRequest { prefix, detail, timeout, ..ListRequest::all() };

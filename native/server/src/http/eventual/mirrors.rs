@@ -10,7 +10,6 @@ use std::time::{Duration, Instant};
 use axum::extract::{Request, State};
 use axum::response::Response;
 use quorate_api::{CLAIM_MS, MirrorClaim, MirrorClaimResponse, MirrorSource, MirrorsResponse};
-use quorate_core::limits::KEY_BYTES_MAX;
 
 use crate::epoch;
 use crate::http::App;
@@ -58,11 +57,8 @@ fn overlap<'a>(one: &'a str, other: &'a str) -> Option<&'a str> {
 }
 
 fn permitted_prefix(request: &Request) -> Result<String, ApiError> {
-    let prefix = Query::of(request.uri())?.get("prefix").unwrap_or_default().to_owned();
+    let prefix = Query::of(request.uri())?.prefix()?.to_owned();
     check_prefix(request.extensions(), &prefix)?;
-    if prefix.len() > KEY_BYTES_MAX {
-        return Err(ApiError::invalid(format!("a prefix has at most {KEY_BYTES_MAX} bytes")));
-    }
     Ok(prefix)
 }
 

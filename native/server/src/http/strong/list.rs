@@ -47,7 +47,7 @@ struct Listed {
 /// Lists keys in key order.
 pub(crate) async fn list(State(app): State<Arc<App>>, request: Request) -> Result<Response, ApiError> {
     let query = Query::of(request.uri())?;
-    check_prefix(request.extensions(), query.get("prefix").unwrap_or_default())?;
+    check_prefix(request.extensions(), query.prefix()?)?;
     let Listed { revision, clock_ms, keys, next } = app.list_strong(&query, query.limit()?).await?;
     let keys = keys.iter().map(|(key, stored)| entry(key, stored, clock_ms)).collect();
     let next = next.map(|key| text_of(&key).into_owned());
@@ -57,7 +57,7 @@ pub(crate) async fn list(State(app): State<Arc<App>>, request: Request) -> Resul
 /// Like [`list`], but describes each value instead of returning it.
 pub(crate) async fn summary(State(app): State<Arc<App>>, request: Request) -> Result<Response, ApiError> {
     let query = Query::of(request.uri())?;
-    check_prefix(request.extensions(), query.get("prefix").unwrap_or_default())?;
+    check_prefix(request.extensions(), query.prefix()?)?;
     let Listed { revision, clock_ms, keys, next } = app.list_strong(&query, query.limit()?).await?;
     let describe = |(key, stored): &(StrongKey, Stored)| KeySummary {
         crdt_type: None,

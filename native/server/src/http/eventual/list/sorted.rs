@@ -35,8 +35,7 @@ fn range(query: &Query) -> Result<KeyRange, ApiError> {
         }
         text => Ok(text),
     };
-    let range =
-        KeyRange::with_prefix(text("prefix")?.unwrap_or_default()).starting_at(text("from")?.unwrap_or_default());
+    let range = KeyRange::with_prefix(query.prefix()?).starting_at(text("from")?.unwrap_or_default());
     let range = text("to")?.into_iter().fold(range, KeyRange::ending_before);
     match query.get("after") {
         None => Ok(range),

@@ -51,7 +51,7 @@ pub(crate) const WATCH: &[Parameter] = &[
 /// Streams the changes of the keys with a prefix.
 pub(crate) async fn watch(State(app): State<Arc<App>>, request: Request) -> Result<Response, ApiError> {
     let query = Query::of(request.uri())?;
-    let prefix = query.get("prefix").unwrap_or_default().to_owned();
+    let prefix = query.prefix()?.to_owned();
     check_prefix(request.extensions(), &prefix)?;
     let known = last_id(request.headers())?.map_or_else(|| query.number("since"), |id| Ok(Some(id)))?.map(Revision);
     let slot = app.strong_watchers.slot()?;
