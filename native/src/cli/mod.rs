@@ -8,6 +8,8 @@ pub(crate) mod commands;
 mod console;
 mod copy;
 pub(crate) mod demo;
+mod help;
+mod hyphens;
 mod import;
 pub mod load;
 mod mirror;
@@ -168,7 +170,7 @@ pub fn run() -> ExitCode {
         signals::hold();
         arguments = config::with_normalized_lists(arguments);
     }
-    let matches = without_empty_variables(Cli::command()).try_get_matches_from(arguments);
+    let matches = hyphens::parse(|| help::grouped(without_empty_variables(Cli::command())), &arguments);
     let cli = match matches.and_then(|matches| Cli::from_arg_matches(&matches)) {
         Ok(cli) => cli,
         Err(error) => {
@@ -415,4 +417,41 @@ fn stop_on_panic(log: Log) {
 fn fail(error: &dyn std::fmt::Display, code: u8) -> ExitCode {
     console::note(format_args!("quorate: {error}"));
     ExitCode::from(code)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_help_lists_each_command_once() {
+        let command = Cli::command();
+        let mut all: Vec<&str> = command.get_subcommands().map(clap::Command::get_name).collect();
+        let mut listed = help::listed();
+        all.sort_unstable();
+        listed.sort_unstable();
+        assert_eq!(listed, all);
+    }
+
+    /// Returns the words that select each command, and the number of its positional arguments.
+    fn leaves(command: &clap::Command, words: &[String]) -> Vec<(Vec<String>, usize)> {
+        let words = [words, &[command.get_name().to_owned()]].concat();
+        if command.has_subcommands() {
+            return command.get_subcommands().flat_map(|one| leaves(one, &words)).collect();
+        }
+        vec![(words, command.get_positionals().count())]
+    }
+
+    #[test]
+    fn no_command_takes_a_misspelt_flag_as_an_argument() {
+        for (words, positionals) in leaves(&Cli::command(), &[]) {
+            for (count, flag) in
+                (0..=positionals).flat_map(|count| ["--if-absnt", "--tll=5s", "-x"].map(|flag| (count, flag)))
+            {
+                let values = std::iter::repeat_n("1", count).chain([flag]);
+                let line: Vec<OsString> = words.iter().map(String::as_str).chain(values).map(Into::into).collect();
+                assert!(hyphens::parse(Cli::command, &line).is_err(), "{line:?}");
+            }
+        }
+    }
 }

@@ -61,6 +61,39 @@ fn exit_codes_and_warnings_report_the_result() {
 }
 
 #[test]
+fn a_misspelt_flag_is_never_stored_but_other_values_may_begin_with_a_hyphen() {
+    let cluster = single_node();
+    let run = |parts: &[&[&str]]| outcome(&mut at(&cluster.nodes[0].address(), &parts.concat()));
+    for (write, read) in [
+        (&["put", "plain"][..], &["get", "plain"][..]),
+        (&["strong", "put", "leader"], &["strong", "get", "leader"]),
+        (&["set", "add", "set"], &["get", "set"]),
+        (&["map", "set", "map"], &["get", "map"]),
+        (&["counter", "add", "counter"], &["get", "counter"]),
+    ] {
+        for flag in ["--if-absnt", "--tll=5s", "-x"] {
+            assert_eq!(run(&[write, &[flag]]).0, 2, "{write:?} {flag}");
+        }
+        assert!(run(&[read]).2.contains("not_found"), "{read:?}");
+    }
+    assert!(run(&[&["strong", "put", "leader", "--if-absnt"]]).2.contains("'--if-absent'"));
+    for value in [&["-5"][..], &["-1.5e-3"], &["- item"], &["-----BEGIN KEY-----"], &["--", "--flag"]] {
+        for kind in [&[][..], &["strong"]] {
+            assert_eq!(run(&[kind, &["put", "k", "--raw"], value]).0, 0, "{kind:?} {value:?}");
+            assert_eq!(run(&[kind, &["get", "k", "--raw"]]).1, value[value.len() - 1]);
+        }
+    }
+    assert_eq!(run(&[&["counter", "add", "counter", "-5"]]).1, "-5\n");
+    assert_eq!(run(&[&["set", "add", "set", "-5", "--", "--flag"]]).1, "[\"--flag\",\"-5\"]\n");
+}
+
+#[test]
+fn the_help_groups_the_commands_by_task() {
+    let (code, help, _) = outcome(&mut quorate(&["--help"]));
+    assert!(code == 0 && help.contains("\n\nRun a node:\n  serve  ") && help.contains("\nOptions:\n  -h"), "{help}");
+}
+
+#[test]
 fn a_closed_pipe_changes_neither_the_effect_nor_the_exit_code() {
     let cluster = single_node();
     let node = &cluster.nodes[0];
