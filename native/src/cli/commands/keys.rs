@@ -12,10 +12,11 @@ use quorate_client::raw::Request;
 use quorate_client::{Quorum, ReadOptions, WriteOptions};
 use serde_json::value::RawValue;
 
+use super::other_kind::strong_hint;
 use crate::cli::console;
 use crate::cli::remote::arguments::ClientArguments;
 use crate::cli::remote::error::ClientError;
-use crate::cli::remote::output::show_body;
+use crate::cli::remote::output::{accepted, show_body};
 
 /// Reads a key and prints it; with `raw`, prints only the stored bytes.
 pub(super) async fn get(
@@ -26,12 +27,17 @@ pub(super) async fn get(
     out: &mut impl io::Write,
 ) -> Result<(), ClientError> {
     let (options, cluster) = (ReadOptions { r, ..ReadOptions::default() }, client.connect().await?);
-    if !raw {
-        return show_body(cluster.get_in_full(&key, options).await?, client, out, found_text);
-    }
-    match &cluster.get_with(&key, options).await?.values[..] {
-        [value] => Ok(out.write_all(&value.bytes)?),
-        values => Err(ClientError::NotOne { key, count: values.len() }),
+    let result = if raw {
+        match &cluster.get_with(&key, options).await?.values[..] {
+            [value] => Ok(out.write_all(&value.bytes)?),
+            values => Err(ClientError::NotOne { key: key.clone(), count: values.len() }),
+        }
+    } else {
+        show_body(cluster.get_in_full(&key, options).await?, client, out, found_text)
+    };
+    match result {
+        Err(error) if error.is_not_found() => Err(error.with_hint(strong_hint(&cluster, &key, "get").await)),
+        result => result,
     }
 }
 
@@ -44,8 +50,17 @@ pub(super) async fn write(
     options: WriteOptions,
     out: &mut impl io::Write,
 ) -> Result<(), ClientError> {
+    let is_delete = value.is_none();
     let request = ttl.into_iter().fold(Request::write(key, value, options)?, Request::with_ttl);
-    let response = client.connect().await?.execute(if client.json { request.in_full() } else { request }, None).await?;
+    let cluster = client.connect().await?;
+    let response = accepted(cluster.execute(if client.json { request.in_full() } else { request }, None).await?)?;
+    if is_delete && let Some(hint) = strong_hint(&cluster, key, "delete").await {
+        console::note(format_args!("{key:?} still exists, because this deletes only an eventual key; {hint}"));
+        // The list of replicas would suggest that it is gone.
+        if !client.json {
+            return Ok(());
+        }
+    }
     show_body(response, client, out, written_text)
 }
 

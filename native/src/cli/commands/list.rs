@@ -2,21 +2,18 @@
 
 use std::io;
 use std::ops::Bound::{Excluded, Included, Unbounded};
-use std::time::Duration;
 
 use serde_json::json;
 use tokio::time::timeout;
 
 use super::keys::line;
+use super::other_kind::CHECK_TIMEOUT;
 use super::selection::Selection;
 use crate::cli::console;
 use crate::cli::remote::arguments::ClientArguments;
 use crate::cli::remote::error::ClientError;
 use crate::cli::remote::output::print_json;
 use crate::cli::remote::progress::Progress;
-
-/// The time that a deletion spends looking for strong keys with its prefix. They may be unavailable.
-const STRONG_CHECK_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Prints the keys with a prefix, one per line. With a range, whose bounds may be open, they are sorted.
 pub(super) async fn keys(
@@ -64,8 +61,7 @@ pub(super) async fn delete(
         ));
     }
     result?;
-    if let Ok(Some(Ok(_))) =
-        timeout(STRONG_CHECK_TIMEOUT, cluster.strong().list(prefix.unwrap_or_default()).next_text()).await
+    if let Ok(Some(Ok(_))) = timeout(CHECK_TIMEOUT, cluster.strong().list(prefix.unwrap_or_default()).next_text()).await
     {
         console::note(match prefix {
             Some(_) => "strong keys with this prefix remain: `quorate strong delete --prefix` deletes them",

@@ -11,6 +11,7 @@ mod health;
 mod keys;
 mod list;
 pub(crate) mod lock;
+mod other_kind;
 mod ownership;
 pub(crate) mod page;
 mod record;

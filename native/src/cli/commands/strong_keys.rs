@@ -17,6 +17,7 @@ use serde_json::json;
 use serde_json::value::RawValue;
 
 use super::keys;
+use super::other_kind::eventual_hint;
 use super::ownership::{ChangeMode, confirm, post};
 use super::selection::Selection;
 use crate::cli::console;
@@ -171,11 +172,15 @@ pub(super) async fn run(command: StrongCommand, out: &mut impl io::Write) -> Res
             if stale {
                 parameters += "stale=true&";
             }
-            let response = client.connect().await?.strong().read(&key, &parameters).await?;
+            let cluster = client.connect().await?;
+            let response = cluster.strong().read(&key, &parameters).await?;
             if raw && response.status.is_success() {
                 return Ok(out.write_all(&keys::bytes_of(&response.body)?)?);
             }
-            show_body(response, &client, out, |body| serde_json::from_slice(body).map(keys::value_text))
+            match show_body(response, &client, out, |body| serde_json::from_slice(body).map(keys::value_text)) {
+                Err(error) if error.is_not_found() => Err(error.with_hint(eventual_hint(&cluster, &key, "get").await)),
+                result => result,
+            }
         }
         StrongCommand::Put { key, value, raw, ttl, expected, client } => {
             let value = keys::value_of(value, raw)?;
@@ -261,12 +266,16 @@ async fn change(
 ) -> Result<(), ClientError> {
     let conditions = condition.into_iter().collect();
     let transaction = Transaction { conditions, then: vec![step], otherwise: vec![Step::Get(key.into())] };
-    let Outcome { succeeded, revision, results } = client.connect().await?.strong().transaction(&transaction).await?;
+    let cluster = client.connect().await?;
+    let Outcome { succeeded, revision, results } = cluster.strong().transaction(&transaction).await?;
     let (fields, line) = match results.into_iter().next() {
         Some(StepResult::Put(created_revision)) if succeeded => {
             (json!(StrongPutResponse { key: key.into(), revision, created_revision }), "written")
         }
         Some(StepResult::Deleted(deleted)) if succeeded => {
+            if !deleted && let Some(hint) = eventual_hint(&cluster, key, "delete").await {
+                console::note(hint);
+            }
             let line = if deleted { "deleted" } else { "it did not exist" };
             (json!(StrongDeleteResponse { key: key.into(), revision, deleted }), line)
         }

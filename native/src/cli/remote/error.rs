@@ -40,6 +40,9 @@ pub(crate) enum ClientError {
         /// The number of its values.
         count: usize,
     },
+    /// A failure, and what the user may have meant.
+    #[error("{0}; {1}")]
+    Hinted(Box<Self>, String),
     /// A malformed response.
     #[error("malformed response from the node: {0}")]
     NotUnderstood(String),
@@ -55,6 +58,24 @@ pub(crate) enum ClientError {
     /// A failure of standard input or output.
     #[error("standard input or output failed: {0}")]
     Io(#[from] io::Error),
+}
+
+impl ClientError {
+    /// Returns true if a key has no value.
+    pub(crate) fn is_not_found(&self) -> bool {
+        match self {
+            Self::Refused { code, .. } => code == "not_found",
+            Self::NotOne { count, .. } => *count == 0,
+            _ => false,
+        }
+    }
+
+    pub(crate) fn with_hint(self, hint: Option<String>) -> Self {
+        match hint {
+            Some(hint) => Self::Hinted(Box::new(self), hint),
+            None => self,
+        }
+    }
 }
 
 fn no_single_value(key: &str, count: usize) -> String {

@@ -88,6 +88,30 @@ fn a_misspelt_flag_is_never_stored_but_other_values_may_begin_with_a_hyphen() {
 }
 
 #[test]
+fn a_command_for_the_wrong_kind_of_key_names_the_right_one() {
+    let cluster = single_node();
+    let run = |line: &str| outcome(&mut at(&cluster.nodes[0].address(), &line.split(' ').collect::<Vec<_>>()));
+    assert_eq!((run("strong put s 1").0, run("put e 1").0), (0, 0));
+    for (line, code, hint) in [
+        ("get s", 1, Some("`quorate strong get`")),
+        ("get s --raw", 1, Some("`quorate strong get`")),
+        ("delete s", 0, Some("`quorate strong delete`")),
+        ("strong get e", 1, Some("`quorate get`")),
+        ("strong delete e", 0, Some("`quorate delete`")),
+        ("get neither", 1, None),
+        ("strong get neither", 1, None),
+        ("delete e", 0, None),
+    ] {
+        let (found, output, errors) = run(line);
+        assert_eq!((found, errors.contains("has this name")), (code, hint.is_some()), "{line}: {errors}");
+        assert!(
+            hint.is_none_or(|hint| errors.contains(hint) && !output.contains("durable")),
+            "{line}: {output}{errors}"
+        );
+    }
+}
+
+#[test]
 fn the_help_groups_the_commands_by_task() {
     let (code, help, _) = outcome(&mut quorate(&["--help"]));
     assert!(code == 0 && help.contains("\n\nRun a node:\n  serve  ") && help.contains("\nOptions:\n  -h"), "{help}");
