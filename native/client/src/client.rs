@@ -117,7 +117,7 @@ impl Client {
             check_token(token).map_err(Error::invalid)?;
         }
         let pin = Some(ClusterPin::new(None, &endpoints));
-        Self::connect_to(endpoints, Access { token, tls, pin }, timeout).await
+        Self::connect_to(endpoints, Access { token: token.map(Into::into), tls, pin }, timeout).await
     }
 
     /// As [`Self::connect_with`], for a caller whose other connections share the pinned cluster.

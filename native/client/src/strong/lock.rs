@@ -1,6 +1,7 @@
 //! Distributed locks: a strong key with a TTL, which its holder renews. The key's creation revision is the fencing
 //! token.
 
+use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
 use tokio::sync::watch::{Receiver, Sender, channel};
@@ -31,6 +32,8 @@ pub struct Lock {
     written: Written,
     /// The time until which the lock is held for certain; `None` once it is lost.
     held_until: Receiver<Option<Instant>>,
+    /// The error that has ended the renewals.
+    rejection: Arc<OnceLock<Error>>,
     /// The renewal task, which is aborted on release or drop.
     renewing: Option<tokio::task::JoinHandle<()>>,
 }
@@ -41,17 +44,22 @@ pub(super) struct Held {
     revision: u64,
     /// The time until it expires, unless it is renewed.
     ttl: Option<Duration>,
+    /// The value of its key.
+    holder: Option<Value>,
 }
 
 impl Lock {
-    /// Waits until the lock is free. Returns `None` if it is still held at the deadline.
+    /// Waits until the lock is free. Returns `None` if it is still held at the deadline. Before it waits, it passes
+    /// the value of the key to `on_wait`.
     #[doc(hidden)]
     pub async fn wait(
         strong: Strong,
         key: &str,
         ttl: Duration,
         deadline: Option<Instant>,
+        on_wait: impl FnOnce(Option<&Value>),
     ) -> Result<Option<Self>, Error> {
+        let mut on_wait = Some(on_wait);
         let mut taken = Self::take(strong.clone(), key, ttl).await?;
         loop {
             let held = match taken {
@@ -61,6 +69,9 @@ impl Lock {
             let left = deadline.map_or(WAIT_MAX, |deadline| deadline.saturating_duration_since(Instant::now()));
             if left.is_zero() {
                 return Ok(None);
+            }
+            if let Some(on_wait) = on_wait.take() {
+                on_wait(held.holder.as_ref());
             }
             // An expired key is absent at once, but its event may queue behind those of many others.
             let longest = held.ttl.unwrap_or(WAIT_MAX).clamp(PAUSE, WAIT_MAX).min(left);
@@ -100,8 +111,9 @@ impl Lock {
         }
         // This is conservative: the nodes start the TTL later than `sent_at`.
         let (expiry, held_until) = channel(Some(sent_at + ttl));
-        let renewing = tokio::spawn(renew(strong.clone(), renewal, sent_at, ttl, expiry));
-        Ok(Ok(Self { strong, key: key.into(), written, held_until, renewing: Some(renewing) }))
+        let rejection = Arc::new(OnceLock::new());
+        let renewing = tokio::spawn(renew(strong.clone(), renewal, sent_at, ttl, expiry, rejection.clone()));
+        Ok(Ok(Self { strong, key: key.into(), written, held_until, rejection, renewing: Some(renewing) }))
     }
 
     /// Returns the time until which the lock is certainly held. Renewals extend it, and it is `None` once the lock is
@@ -109,6 +121,13 @@ impl Lock {
     #[doc(hidden)]
     pub fn lease(&self) -> Receiver<Option<Instant>> {
         self.held_until.clone()
+    }
+
+    /// Returns the error with which the cluster has rejected a renewal, if that is why the lock is lost.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn rejection(&self) -> Option<&Error> {
+        self.rejection.get()
     }
 
     /// Returns once the key is deleted or overwritten, sooner than the next renewal would notice. It costs a watch.
@@ -166,11 +185,11 @@ impl Lock {
 
 impl Held {
     fn of(outcome: &Outcome) -> Self {
-        let ttl = match outcome.results.first() {
-            Some(StepResult::Found(Some(entry))) => entry.ttl,
-            _ => Some(Duration::ZERO),
+        let (ttl, holder) = match outcome.results.first() {
+            Some(StepResult::Found(Some(entry))) => (entry.ttl, Some(entry.value.clone())),
+            _ => (Some(Duration::ZERO), None),
         };
-        Self { revision: outcome.revision, ttl }
+        Self { revision: outcome.revision, ttl, holder }
     }
 }
 
@@ -222,6 +241,7 @@ async fn renew(
     taken_at: Instant,
     ttl: Duration,
     expiry: Sender<Option<Instant>>,
+    rejection: Arc<OnceLock<Error>>,
 ) {
     let mut next = taken_at + ttl / RENEWALS;
     loop {
@@ -233,7 +253,10 @@ async fn renew(
                 next = sent_at + ttl / RENEWALS;
             }
             Ok(_) => break,
-            Err(error) if !error.is_retryable() && !error.may_appear() => break,
+            Err(error) if !error.is_retryable() && !error.may_appear() => {
+                rejection.get_or_init(|| error);
+                break;
+            }
             Err(_) => next = Instant::now() + PAUSE,
         }
     }

@@ -228,7 +228,7 @@ impl Strong {
     /// # Errors
     /// As [`Self::put`].
     pub async fn lock(&self, key: &str, ttl: Duration) -> Result<Lock, Error> {
-        Ok(Lock::wait(self.clone(), key, ttl, None).await?.expect("it waits without a deadline"))
+        Ok(Lock::wait(self.clone(), key, ttl, None, |_| {}).await?.expect("it waits without a deadline"))
     }
 
     /// Acquires a lock if it is free.

@@ -132,7 +132,7 @@ impl Changes {
         let since = self.since.map(|since| format!("&since={since}")).unwrap_or_default();
         let mut call = Call::get(format!("{}{since}", self.target));
         let access = self.client.0.nodes.access();
-        call.headers.extend(access.token.as_ref().map(|token| ("authorization", format!("Bearer {token}"))));
+        call.headers.extend(access.token.as_ref().map(|token| ("authorization", token.header())));
         call.pin.clone_from(&access.pin);
         let broken = |error: ConnectionError| Error::broken(error.to_string());
         let attempts = endpoints.iter().map(|endpoint| call.clone().stream(endpoint, access.tls.as_ref())).collect();

@@ -16,6 +16,7 @@ use tokio::time::{Instant, timeout};
 
 use super::pin::ClusterPin;
 use super::tls::{self, Duplex, TlsClient};
+use super::token::Token;
 use crate::api::CLUSTER;
 
 /// The timeout of a TCP connect.
@@ -37,7 +38,7 @@ type Sender = SendRequest<Full<Bytes>>;
 #[derive(Clone, Debug, Default)]
 pub struct Access {
     /// The access token, if the nodes require one.
-    pub token: Option<String>,
+    pub token: Option<Token>,
     /// The TLS settings; `None` for plain connections.
     pub tls: Option<TlsClient>,
     /// The cluster that a node must belong to before it is sent a request; `None` for any.
@@ -127,7 +128,7 @@ impl Connection {
     }
 
     fn authorization(&self) -> Option<HeaderValue> {
-        format!("Bearer {}", self.access.token.as_ref()?).try_into().ok()
+        self.access.token.as_ref()?.header().try_into().ok()
     }
 
     /// Sends a request, over `kept` or a new connection, and returns once the head of the response has arrived.

@@ -81,7 +81,7 @@ enum Framing {
 impl Link {
     /// Must be called inside a tokio runtime.
     pub(super) fn new(endpoint: Endpoint, access: Access) -> Self {
-        let token = access.token.as_ref().map(|token| format!("authorization: Bearer {token}\r\n"));
+        let token = access.token.as_ref().map(|token| format!("authorization: {}\r\n", token.header()));
         let cluster = access.pin.as_ref().and_then(|pin| Some(format!("{CLUSTER}: {}\r\n", pin.text()?)));
         let (token, cluster) = (token.unwrap_or_default(), cluster.unwrap_or_default());
         let headers = format!("host: {}\r\n{USUAL_HEADERS}{token}{cluster}", endpoint.as_ref());

@@ -157,7 +157,7 @@ pub(crate) async fn run(arguments: &BenchArguments, out: &mut impl Write) -> Res
         ClientError::Tls(error) => BenchError::Tls(error),
         error => BenchError::AllFailed(error.to_string()),
     })?;
-    let (token, is_strong) = (client.token().map(Into::into), arguments.strong);
+    let (token, is_strong) = (client.token(), arguments.strong);
     let access = Access { token, tls, pin: Some(client.pin()) };
     let mix = Mix::new(arguments.keys, arguments.zipfian, arguments.read_share);
     let nodes = Nodes::new(&responsive(client, &access).await, access, is_strong);

@@ -163,8 +163,7 @@ async fn open(
     let refused = |error: tungstenite::Error| ClientError::Recording(reason(&error));
     let mut request = format!("ws://{endpoint}/ws").into_client_request().map_err(refused)?;
     if let Some(token) = client.token() {
-        let value =
-            format!("Bearer {token}").parse().map_err(|_| ClientError::Recording("the token is malformed".into()))?;
+        let value = token.header().parse().map_err(|_| ClientError::Recording("the token is malformed".into()))?;
         request.headers_mut().insert("authorization", value);
     }
     if let Some(cluster) = client.pin().id() {

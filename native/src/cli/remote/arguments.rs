@@ -8,14 +8,15 @@ use std::sync::{Arc, LazyLock, OnceLock};
 use clap::Args;
 use clap::builder::{PathBufValueParser, TypedValueParser};
 use hyper::Method;
-use quorate_client::transport::{Access, Call, ClusterPin, ConnectionError, PROBE, Response, Streamed, first_success};
+use quorate_client::transport::{
+    Access, Call, ClusterPin, ConnectionError, PROBE, Response, Streamed, Token, first_success,
+};
 use quorate_client::{Client, ClientOptions, ErrorKind};
 use quorate_server::config::{Endpoint, list_items, local_endpoints, parse_endpoint, path_without_line_end};
 use quorate_server::security::tls::TlsClient;
-use quorate_server::security::tokens;
-use quorate_server::text;
 
 use super::error::ClientError;
+use super::token_file;
 
 static DEFAULT_ENDPOINT: LazyLock<String> = LazyLock::new(local_endpoints);
 
@@ -35,6 +36,9 @@ pub(crate) struct ClientArguments {
     /// Access token; prefer the environment variable, which other users of the machine cannot read
     #[arg(long, env = "QUORATE_TOKEN", hide_env_values = true, value_parser = TokenParser)]
     token: Option<String>,
+    /// File with the access token, read again for each request; overrides --token
+    #[arg(long, value_name = "FILE", value_parser = PathBufValueParser::new().try_map(token_file::open))]
+    token_file: Option<Token>,
     /// Connect over TLS, and verify the nodes against this CA certificate (PEM)
     #[arg(long, env = "QUORATE_TLS_CA", value_name = "FILE")]
     #[arg(value_parser = PathBufValueParser::new().map(path_without_line_end))]
@@ -63,6 +67,9 @@ pub(crate) struct TargetArguments {
     /// Access token for the target; prefer the environment variable
     #[arg(long, env = "QUORATE_TO_TOKEN", value_name = "TOKEN", hide_env_values = true, value_parser = TokenParser)]
     to_token: Option<String>,
+    /// File with the access token for the target, read again for each request; overrides --to-token
+    #[arg(long, value_name = "FILE", value_parser = PathBufValueParser::new().try_map(token_file::open))]
+    to_token_file: Option<Token>,
     /// Connect to the target over TLS, and verify its nodes against this CA certificate (PEM)
     #[arg(long, env = "QUORATE_TO_TLS_CA", value_name = "FILE")]
     #[arg(value_parser = PathBufValueParser::new().map(path_without_line_end))]
@@ -73,7 +80,18 @@ impl TargetArguments {
     pub(crate) fn client(&self) -> ClientArguments {
         let (endpoint, token, tls_ca) = (self.to.clone(), self.to_token.clone(), self.to_tls_ca.clone());
         let (json, preferred, pin, needs_all_regions) = Default::default();
-        ClientArguments { endpoint, token, tls_ca, json, preferred, pin, needs_all_regions, is_target: true }
+        let token_file = self.to_token_file.clone();
+        ClientArguments {
+            endpoint,
+            token,
+            token_file,
+            tls_ca,
+            json,
+            preferred,
+            pin,
+            needs_all_regions,
+            is_target: true,
+        }
     }
 }
 
@@ -108,15 +126,13 @@ impl TypedValueParser for TokenParser {
         flag: Option<&clap::Arg>,
         value: &OsStr,
     ) -> Result<String, clap::Error> {
-        // A token from a file often ends with a line break, and may begin with a byte-order mark.
-        let token = str::from_utf8(text::without_mark(value.as_encoded_bytes())).unwrap_or_default().trim();
         let refused = |reason| {
             let name = flag.and_then(clap::Arg::get_long).unwrap_or("token");
             let variable = name.to_uppercase().replace('-', "_");
             let message = format!("--{name} or QUORATE_{variable} is invalid: {reason}\n");
             clap::Error::raw(clap::error::ErrorKind::ValueValidation, message).with_cmd(command)
         };
-        tokens::check(token).map(|()| token.to_owned()).map_err(refused)
+        token_file::parse(value.as_encoded_bytes()).map_err(refused)
     }
 }
 
@@ -204,7 +220,7 @@ impl ClientArguments {
 
     /// Connects a [`Client`] to these endpoints.
     pub(crate) async fn connect(&self) -> Result<Client, ClientError> {
-        let access = Access { token: self.token.clone(), tls: self.tls()?, pin: Some(self.pin()) };
+        let access = Access { token: self.token(), tls: self.tls()?, pin: Some(self.pin()) };
         let endpoints = self.endpoints().iter().flat_map(|endpoint| endpoint.as_ref().parse()).collect();
         let client = Client::connect_to(endpoints, access, ClientOptions::default().timeout).await.map_err(
             |error| match error.kind() {
@@ -236,13 +252,13 @@ impl ClientArguments {
     }
 
     fn authorized(&self, mut call: Call) -> Call {
-        call.headers.extend(self.token.as_ref().map(|token| ("authorization", format!("Bearer {token}"))));
+        call.headers.extend(self.token().map(|token| ("authorization", token.header())));
         Call { pin: Some(self.pin()), ..call }
     }
 
     /// Returns the token, if any.
-    pub(crate) fn token(&self) -> Option<&str> {
-        self.token.as_deref()
+    pub(crate) fn token(&self) -> Option<Token> {
+        self.token_file.clone().or_else(|| self.token.clone().map(Into::into))
     }
 
     /// Returns the TLS settings, or `None` for plain connections.

@@ -5,4 +5,5 @@ pub(crate) mod error;
 pub(crate) mod output;
 pub(crate) mod progress;
 pub(crate) mod table;
+mod token_file;
 pub(crate) mod window;

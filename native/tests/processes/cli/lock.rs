@@ -1,7 +1,7 @@
 //! `quorate lock`: the command's environment, and the guarantee that it never outlives the lock.
 
 use std::fs;
-use std::io::{self, BufRead as _, BufReader, Write as _};
+use std::io::{self, BufRead as _, BufReader, Read as _, Write as _};
 use std::os::unix::process::CommandExt as _;
 use std::process::{Command, Stdio};
 
@@ -9,7 +9,7 @@ use nix::sys::signal::{SigHandler, Signal, kill, killpg, signal};
 use nix::unistd::Pid;
 use quorate_local::Process;
 
-use crate::support::{Cluster, Node, TIMEOUT, eventually, has_program, quorate, run, wait_until};
+use crate::support::{Cluster, Node, TIMEOUT, eventually, has_program, quorate, run, wait_until, write_file};
 
 /// A script that ignores SIGTERM and has an orphaned child in another session. Prints both process ids.
 const STUBBORN: &str = "trap '' TERM; echo $$ $(setsid sleep 120 >/dev/null & echo $!); exec sleep 120";
@@ -88,6 +88,8 @@ fn holders_take_turns_with_growing_fencing_tokens() {
     for flag in ["--no-wait", "--wait=100ms"] {
         let output = run(&mut lock(node, &["job", flag], &["echo", "ran"]));
         assert_eq!((output.status.code(), output.stdout.len()), (Some(124), 0), "{output:?}");
+        let waiting = format!("waiting for the lock \"job\", which process {} on", first.pid());
+        assert_eq!(String::from_utf8_lossy(&output.stderr).contains(&waiting), flag != "--no-wait", "{output:?}");
     }
     first.0.stdin.as_mut().expect("piped").write_all(b"3\n").expect("written");
     let second = Holder::start(node, &["job"], "echo $QUORATE_FENCING_TOKEN");
@@ -181,4 +183,28 @@ fn a_lock_that_is_deleted_or_cannot_be_renewed_stops_its_command() {
     cluster.nodes[0].kill();
     assert_eq!((alone.exit_code(), alone.survivors()), (Some(123), Vec::new()));
     assert_eq!(run(&mut lock(&cluster.nodes[0], &["alone"], &["true"])).status.code(), Some(125));
+}
+
+#[test]
+fn a_holder_follows_its_token_file_and_one_whose_token_ends_says_so() {
+    const OLD: &str = "old-0123456789abcdef";
+    const NEW: &str = "new-0123456789abcdef";
+    let root = tempfile::tempdir().expect("a directory");
+    let tokens = write_file(&root, "tokens", &format!("admin {NEW}\nwrite {OLD}"));
+    let node = Node::started(root.path(), "node", &["--tokens-file", &tokens]);
+    let file = write_file(&root, "token", OLD);
+    let mut refreshed = Holder::start(&node, &["refreshed", "--ttl=6s", "--token-file", &file], "echo; read line");
+    let mut fixed = lock(&node, &["fixed", "--ttl=6s", "--token", OLD], &["sh", "-c", "echo; exec sleep 120"]);
+    let mut fixed = Holder::of(fixed.stderr(Stdio::piped()));
+    write_file(&root, "token", &format!("{NEW}\n"));
+    write_file(&root, "tokens", &format!("admin {NEW}"));
+    node.signal("HUP");
+
+    assert_eq!(fixed.exit_code(), Some(123));
+    let mut errors = String::new();
+    fixed.0.stderr.as_mut().expect("piped").read_to_string(&mut errors).expect("text");
+    assert!(errors.contains("renewal was rejected") && !errors.contains("deleted"), "{errors}");
+    refreshed.0.stdin.as_mut().expect("piped").write_all(b"\n").expect("written");
+    assert_eq!(refreshed.exit_code(), Some(0));
+    assert!(node.cli(&["strong", "get", "refreshed", "--token", NEW]).is_err(), "it was released with the new token");
 }

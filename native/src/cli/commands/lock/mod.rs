@@ -19,9 +19,11 @@ use std::time::{Duration, Instant};
 use clap::Args;
 use nix::sys::signal::Signal;
 use quorate_client::strong::Lock;
+use quorate_client::{ErrorKind, Value};
 use quorate_core::limits;
 use quorate_server::config::DurationSetting;
 use quorate_server::process::signals;
+use serde::Deserialize;
 use tokio::sync::mpsc::{UnboundedReceiver, unbounded_channel};
 use tokio::time::timeout;
 
@@ -31,6 +33,7 @@ use self::linux as os;
 use self::portable as os;
 pub(crate) use self::supervisor::run_if_helper;
 use self::supervisor::{Message, Supervisor};
+use crate::cli::console;
 use crate::cli::remote::arguments::ClientArguments;
 use crate::cli::remote::error::ClientError;
 
@@ -75,6 +78,13 @@ fn parse_ttl(text: &str) -> Result<Duration, String> {
     let DurationSetting(ttl) = text.parse::<DurationSetting>().map_err(|error| error.to_string())?;
     let is_valid = ttl.subsec_nanos() == 0 && (1..=limits::TTL_S_MAX).contains(&ttl.as_secs());
     is_valid.then_some(ttl).ok_or_else(|| format!("it must be whole seconds, 1s to {}s", limits::TTL_S_MAX))
+}
+
+/// The value of a lock that this command or the Rust client has taken.
+#[derive(Deserialize)]
+struct Holder {
+    host: String,
+    process: u32,
 }
 
 /// A signal that this process has received.
@@ -129,7 +139,25 @@ async fn acquire(arguments: &LockArguments) -> Result<Option<Lock>, ClientError>
     let wait = if arguments.no_wait { Some(Duration::ZERO) } else { arguments.wait.map(|DurationSetting(wait)| wait) };
     let deadline = wait.and_then(|wait| Instant::now().checked_add(wait));
     let strong = arguments.client.connect().await?.strong();
-    Ok(Lock::wait(strong, &arguments.name, arguments.ttl, deadline).await?)
+    let announce = |value: Option<&Value>| {
+        let holder = value.and_then(|value| serde_json::from_slice(&value.bytes).ok());
+        let holder = holder.map(|Holder { host, process }| format!(", which process {process} on {host:?} holds"));
+        console::note(format_args!("quorate: waiting for the lock {:?}{}", arguments.name, holder.unwrap_or_default()));
+    };
+    Ok(Lock::wait(strong, &arguments.name, arguments.ttl, deadline, announce).await?)
+}
+
+/// Returns the message that explains why a lock is lost.
+fn lost(lock: &Lock) -> Message {
+    Message::Lost(match lock.rejection() {
+        Some(error) if error.kind() == ErrorKind::Unauthenticated => {
+            format!(
+                "the lock's renewal was rejected: {error}. For a token that expires, use --token-file and keep it current"
+            )
+        }
+        Some(error) => format!("the lock's renewal was rejected: {error}"),
+        None => "the lock was deleted or overwritten, or has expired".into(),
+    })
 }
 
 /// Sends lease updates and signals to the supervisor until the command exits. Returns the exit code.
@@ -143,14 +171,14 @@ async fn supervise(arguments: &LockArguments, lock: &Lock, mut signals: Unbounde
     loop {
         let message = tokio::select! {
             status = &mut ended => return supervisor.finish(status?).await,
-            _ = lease.changed(), if !is_lost => lease.borrow_and_update().map_or(Message::Lost, Message::held_until),
-            () = &mut revoked, if !is_lost => Message::Lost,
+            _ = lease.changed(), if !is_lost => lease.borrow_and_update().map_or_else(|| lost(lock), Message::held_until),
+            () = &mut revoked, if !is_lost => lost(lock),
             Some(Received { signal, is_from_keyboard }) = signals.recv() => {
                 if is_from_keyboard { Message::Interrupted } else { Message::Signal(signal as i32) }
             }
         };
-        is_lost |= message == Message::Lost;
-        supervisor.send(message);
+        is_lost |= matches!(message, Message::Lost(_));
+        supervisor.send(&message);
     }
 }
 

@@ -41,12 +41,12 @@ const INTERRUPT_DELAY_MAX: Duration = Duration::from_secs(1);
 const SLEEP_MAX: Duration = Duration::from_millis(250);
 
 /// A message from the holder of the lock to the supervisor.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) enum Message {
     /// The lock is held until this time since boot.
     HeldUntil(Duration),
-    /// The lock is lost.
-    Lost,
+    /// The lock is lost, for this reason.
+    Lost(String),
     /// A signal to forward.
     Signal(i32),
     /// The terminal has sent a signal to the command.
@@ -89,14 +89,14 @@ impl Supervisor {
     }
 
     /// Sends a message. Returns false if the supervisor and the guard have exited.
-    pub(super) fn send(&mut self, message: Message) -> bool {
-        let line = serde_json::to_string(&message).expect("plain data") + "\n";
+    pub(super) fn send(&mut self, message: &Message) -> bool {
+        let line = serde_json::to_string(message).expect("plain data") + "\n";
         self.0.write_all(line.as_bytes()).is_ok()
     }
 
     /// Returns the exit code for the guard's status, once the supervisor has exited too.
     pub(super) async fn finish(mut self, status: ExitStatus) -> io::Result<u8> {
-        while status.code().is_none() && self.send(Message::Abort) {
+        while status.code().is_none() && self.send(&Message::Abort) {
             tokio::time::sleep(KILL_INTERVAL).await;
         }
         Ok(exit_code(GUARD, status))
@@ -196,14 +196,12 @@ fn watch(events: &Receiver<Event>, schedule: Schedule, mut until: Duration) -> u
                 Signal::try_from(number).into_iter().for_each(signal_all);
             }
             Ok(Event::Message(Message::Interrupted)) => was_signalled = true,
-            Ok(Event::Message(Message::Lost)) => {
-                break "the lock was deleted or overwritten, or its renewal was rejected";
-            }
+            Ok(Event::Message(Message::Lost(reason))) => break reason,
             Ok(Event::Message(Message::Abort)) => {
                 kill_all(events);
                 return FAILED;
             }
-            Ok(Event::HolderExited) => break "`quorate lock` was killed",
+            Ok(Event::HolderExited) => break "`quorate lock` was killed".into(),
             Ok(Event::CommandExited(code)) => {
                 // Processes left by an interrupted command are unfinished work. Otherwise they are daemons, started on
                 // purpose.
@@ -213,7 +211,7 @@ fn watch(events: &Receiver<Event>, schedule: Schedule, mut until: Duration) -> u
                 return code;
             }
             Ok(Event::AllExited) => return FAILED,
-            Err(_) if left.is_zero() => break "the lock could not be renewed in time",
+            Err(_) if left.is_zero() => break "the lock could not be renewed in time".into(),
             Err(_) => {}
         }
     };
