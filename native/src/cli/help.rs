@@ -14,7 +14,7 @@ const GROUPS: [(&str, &[&str]); 8] = [
     ("Change a cluster", &["layout", "join", "leave", "remove", "replace", "upgrade"]),
     ("Back up, copy and repair data", &["backup", "restore", "import", "mirror", "changes", "repair", "fork"]),
     ("Measure and explore", &["bench", "sim", "record", "page"]),
-    ("Set up the shell", &["completions"]),
+    ("Completions", &["completions"]),
 ];
 
 /// Replaces the list of commands in the help text.
