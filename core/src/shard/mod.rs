@@ -432,8 +432,8 @@ impl<S: Storage> Shard<S> {
 
     /// Returns the keys with siblings that were read or written last, in key order.
     #[must_use]
-    pub fn conflicts(&self) -> Vec<Conflict> {
-        self.context.conflicts()
+    pub fn conflicts(&self, now: Time) -> Vec<Conflict> {
+        self.context.conflicts(now)
     }
 
     /// Returns the size and age of the outbox for each other region.

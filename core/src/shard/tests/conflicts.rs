@@ -49,7 +49,11 @@ fn equal_values_and_last_writer_wins_keys_are_no_conflict() {
 }
 
 fn listed(cluster: &Cluster, name: &str) -> Vec<(Key, usize)> {
-    cluster.shards[&node(name)].conflicts().into_iter().map(|conflict| (conflict.key, conflict.siblings)).collect()
+    cluster.shards[&node(name)]
+        .conflicts(cluster.now)
+        .into_iter()
+        .map(|conflict| (conflict.key, conflict.siblings))
+        .collect()
 }
 
 #[test]
@@ -80,7 +84,7 @@ fn a_conflict_ends_when_a_sibling_expires_and_a_read_lists_it_after_a_restart() 
     cluster.restart("a");
     cluster.send_request("a", get(&key)).expect("it can be read");
     assert_eq!(listed(&cluster, "a"), [(key, 2)]);
-    cluster.run(20_000);
+    cluster.run(30_000);
     assert_eq!(listed(&cluster, "a"), []);
 }
 

@@ -28,10 +28,10 @@ pub struct Conflict {
 
 impl<S: Storage> Context<S> {
     /// Returns the listed keys that still have siblings, in key order.
-    pub(in crate::shard) fn conflicts(&self) -> Vec<Conflict> {
-        let now = self.expiry_clock();
+    pub(in crate::shard) fn conflicts(&self, now: Time) -> Vec<Conflict> {
+        let wall = self.clocks.corrected(now);
         let current = |(key, listed): (&Key, &ListedConflict)| {
-            let siblings = listed.expiries.iter().filter(|expiry| expiry.is_none_or(|at| at > now)).count();
+            let siblings = listed.expiries.iter().filter(|expiry| expiry.is_none_or(|at| at > wall)).count();
             (siblings > 1 && self.keeps_siblings(key)).then(|| Conflict {
                 key: key.clone(),
                 siblings,

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use quorate_api::{KeyConflict, SiblingReport};
 use quorate_core::limits::CONFLICTS_LISTED_MAX;
-use quorate_core::shard::{Conflict, Shard};
+use quorate_core::shard::Conflict;
 
 use crate::operations::Entry;
 use crate::runtime::{NoResponse, Runtime};
@@ -53,5 +53,6 @@ pub(crate) fn merged(reports: impl Iterator<Item = SiblingReport>) -> Vec<Siblin
 }
 
 async fn of_shards(runtime: &Runtime) -> Result<Vec<Conflict>, NoResponse> {
-    Ok(runtime.shards(Shard::conflicts).await?.into_iter().flatten().collect())
+    let now = runtime.now();
+    Ok(runtime.shards(move |shard| shard.conflicts(now)).await?.into_iter().flatten().collect())
 }
