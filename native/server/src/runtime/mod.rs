@@ -212,12 +212,11 @@ impl Runtime {
         let (events, _) = broadcast::channel(EVENTS_WAITING_MAX);
         let first_start = Arc::new(FirstStart::new(settings, &mut loaded.node, clock.now()));
         let applications = Applications::new(settings, events.clone(), control.downgrade());
-        let announcements = Announcements::new(shards.clone(), strong.clone());
         let machine = ControlMachine::new(
             loaded.node,
             peers.clone(),
             first_start.clone(),
-            announcements,
+            Announcements::new(shards.clone(), strong.clone()),
             applications,
             event_sink,
             left_sender,
