@@ -20,4 +20,17 @@ pub struct WhoamiResponse {
     pub origin_allowed: bool,
     /// True if the calling page may write as far as the role permits. Otherwise it needs the `admin` role.
     pub dashboard_write: bool,
+    /// Up to 64 members, to which a client can fail over. Those that are not known to be down come first.
+    #[serde(default)]
+    pub members: Vec<MemberUrl>,
+}
+
+/// Where a member serves the API and the dashboard.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+pub struct MemberUrl {
+    /// Its id.
+    pub node_id: String,
+    /// The URL of its advertised address, such as `https://10.0.0.1:8080`.
+    pub url: String,
 }

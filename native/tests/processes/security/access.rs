@@ -255,6 +255,8 @@ fn whoami_reports_the_token_and_what_the_calling_page_may_do() {
     assert_eq!(identity(WRITER), [json!("shop"), json!("write"), json!(["a b"])]);
     assert_eq!(identity(ADMIN), [json!("token on line 2"), json!("admin"), Value::Null]);
     unauthenticated(&whoami("", READER));
+    let members = json!([{ "node_id": "node", "url": format!("http://{}", node.address()) }]);
+    assert_eq!(whoami("", WRITER).json()["members"], members);
     for (origin, expected) in [
         (format!("http://{}", node.address()), [true, false]),
         ("https://ui.example.org".into(), [true, true]),

@@ -28,8 +28,8 @@ const COMPRESS_MIN_BYTES: usize = 1_024;
 /// The most compressed files to cache: more than the web UI has.
 const COMPRESSED_FILES_MAX: usize = 128;
 
-/// The most members that the dashboard's content security policy lists.
-const NAMED_MAX: usize = 64;
+/// The most members that the dashboard can fail over to, and that its content security policy lists.
+pub(super) const NAMED_MAX: usize = 64;
 
 /// Turns the playground's document into the dashboard's, by marking it and replacing its script.
 fn as_dashboard(playground: &str) -> String {

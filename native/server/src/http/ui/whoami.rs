@@ -6,9 +6,12 @@ use axum::extract::State;
 use axum::response::Response;
 use hyper::header::{HeaderValue, ORIGIN};
 use hyper::{HeaderMap, Uri};
-use quorate_api::WhoamiResponse;
+use quorate_api::{MemberUrl, WhoamiResponse};
+use quorate_core::membership::State as MemberState;
 
+use super::assets::NAMED_MAX;
 use crate::config::Origin;
+use crate::diagnosis::roster;
 use crate::http::App;
 use crate::http::common::error::ApiError;
 use crate::http::common::query::Query;
@@ -16,7 +19,7 @@ use crate::http::common::response;
 use crate::http::middleware::access::presented_token;
 use crate::http::middleware::origin::Sender;
 
-/// Returns the token's name, role and prefixes, and what the calling page may do.
+/// Returns the token's name, role and prefixes, what the calling page may do, and where it can fail over.
 pub(crate) async fn get(State(app): State<Arc<App>>, uri: Uri, mut headers: HeaderMap) -> Result<Response, ApiError> {
     // Browsers omit `Origin` from a same-origin GET, but send it with writes and WebSockets.
     if let Some(origin) = Query::of(&uri)?.get("origin") {
@@ -34,5 +37,19 @@ pub(crate) async fn get(State(app): State<Arc<App>>, uri: Uri, mut headers: Head
         prefixes: token.and_then(|token| token.grant.prefixes).map(|prefixes| prefixes.to_vec()),
         origin_allowed: sender.is_some(),
         dashboard_write: sender.is_some_and(|sender| sender == Sender::Program || app.settings.pages.may_write()),
+        members: members(&app).await?,
     }))
+}
+
+async fn members(app: &App) -> Result<Vec<MemberUrl>, ApiError> {
+    let scheme = if app.settings.tls.is_some() { "https" } else { "http" };
+    let members = app.runtime.node(|node| roster::members(node).map(|known| known.member).collect::<Vec<_>>());
+    let mut members = members.await?;
+    members.retain(|member| member.state != MemberState::Left);
+    members.sort_by_key(|member| !member.state.is_present());
+    let urls = members
+        .iter()
+        .take(NAMED_MAX)
+        .map(|member| MemberUrl { node_id: member.node.to_string(), url: format!("{scheme}://{}", member.address) });
+    Ok(urls.collect())
 }
