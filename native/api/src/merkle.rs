@@ -10,10 +10,10 @@ use serde::{Deserialize, Serialize};
 pub struct MerkleTreeResponse<K = serde_json::Value> {
     /// The node that responded.
     pub node_id: String,
-    /// The levels shown below the roots; absent with `shared_with`, like `prefix`, `digest` and `trees`.
+    /// The levels shown below the roots; absent with `shared_with`, unless `slice` is given.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub depth: Option<u8>,
-    /// The requested hexadecimal prefix of ring positions.
+    /// The requested hexadecimal prefix of ring positions; absent with `shared_with`, like `digest`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub prefix: Option<String>,
     /// The number of keys in `trees`. With `shared_with`: absent, or with `below` an object that maps keys to digests.
@@ -22,13 +22,13 @@ pub struct MerkleTreeResponse<K = serde_json::Value> {
     /// The sum of the roots' digests: 32 hexadecimal digits.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub digest: Option<String>,
-    /// One tree for each slice that has keys or is being rebuilt.
+    /// One tree for each slice that has keys or is being rebuilt. With `shared_with`: only that of `slice`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub trees: Option<Vec<MerkleTree>>,
     /// The other node; only with `shared_with`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub shared_with: Option<String>,
-    /// The digest of each shared subtree, by `SLICE.NUMBER`; only with `shared_with` and without `below`.
+    /// The digest of each shared subtree, by `SLICE.NUMBER`; only with `shared_with` and without `below` or `slice`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub parts: Option<BTreeMap<String, String>>,
 }

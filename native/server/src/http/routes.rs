@@ -380,6 +380,8 @@ pub(crate) const ROUTES: &[Route] = &[
                 Kind::Text,
                 "with shared_with: return the keys in these subtrees, a comma-separated list of SLICE.NUMBER",
             ),
+            Parameter("slice", Kind::Whole, "with shared_with: return the tree of this slice, 0 to 63, instead"),
+            NODE,
         ])
         .returns::<api::MerkleTreeResponse>(),
     reads(

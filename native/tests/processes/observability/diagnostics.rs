@@ -83,6 +83,12 @@ fn merkle_trees_are_shown_and_compared_between_nodes() {
         ["0", "1", "2", "3", "4", "5", "6", "7"].map(|digit| tree(&cluster.nodes[0], &format!("?prefix={digit}")));
     let keys = halves.iter().map(|half| half["keys"].as_u64().expect("a number")).sum::<u64>();
     assert!((1..30).contains(&keys), "{keys} keys in the first half");
+    let first = &two["trees"][0];
+    let shared = tree(&cluster.nodes[0], &format!("?node=node-2&shared_with=node-3&slice={}&depth=3", first["slice"]));
+    assert_eq!((&shared["node_id"], &shared["trees"]), (&json!("node-2"), &json!([first])));
+    for query in ["?slice=0", "?shared_with=node-2&slice=64", "?node=node-2&shared_with=node-3&below=x"] {
+        assert_eq!(tree(&cluster.nodes[0], query)["error"]["code"], "invalid_argument", "{query}");
+    }
 
     let compared = |node: &Node, other: &str| node.get(&format!("/api/v1/merkle-tree/compare/{other}")).json();
     let same = compared(&cluster.nodes[0], "node-2");

@@ -7,9 +7,10 @@ use std::time::Duration;
 
 use axum::extract::{Request, State};
 use axum::response::Response;
+use hyper::{HeaderMap, Uri};
 use quorate_api::{MerkleCompareResponse, MerkleRange, MerkleTree, MerkleTreeNode, MerkleTreeResponse};
 use quorate_core::error::RequestError;
-use quorate_core::hash::{Position, Slice};
+use quorate_core::hash::{Position, SLICES, Slice};
 use quorate_core::id::{Address, Key, NodeId};
 use quorate_core::merkle::{ARITY, DEPTH, TreeNode};
 use quorate_core::shard::Shard;
@@ -46,16 +47,37 @@ type Digests<K> = BTreeMap<K, String>;
 type SharedDigests = MerkleTreeResponse<Digests<Key>>;
 
 /// Returns the Merkle trees down to a given depth.
-pub(crate) async fn tree(State(app): State<Arc<App>>, request: Request) -> Result<Response, ApiError> {
-    let query = Query::of(request.uri())?;
-    if let Some(name) = query.get("shared_with") {
-        return shared(&app, &NodeId::new(name)?, query.get("below")).await;
-    }
+pub(crate) async fn tree(State(app): State<Arc<App>>, uri: Uri, headers: HeaderMap) -> Result<Response, ApiError> {
+    let query = Query::of(&uri)?;
     let depth = query.number("depth")?.unwrap_or(DEPTH_DEFAULT);
     let depth = u8::try_from(depth).ok().filter(|depth| *depth <= DEPTH);
     let depth = depth.ok_or_else(|| ApiError::invalid(format!("depth must be 0 to {DEPTH}")))?;
     let prefix = query.get("prefix").unwrap_or_default();
     let (first, last) = positions(prefix)?;
+    let with = query.get("shared_with").map(NodeId::new).transpose()?;
+    let slice = query.number("slice")?.map(parse_slice).transpose()?;
+    let below = query.get("below").map(parse_parts).transpose()?;
+    if slice.is_some() && (with.is_none() || below.is_some()) {
+        return Err(ApiError::invalid("slice requires shared_with, and cannot be combined with below"));
+    }
+    let relayed = app.relay_with_texts(&uri, &headers, &["depth", "slice"], &["prefix", "shared_with", "below"]);
+    if let Some(response) = relayed.await? {
+        return Ok(response);
+    }
+    match (with, slice) {
+        (Some(with), Some(slice)) => shared_tree(&app, with, slice, depth).await,
+        (Some(with), None) => shared(&app, &with, below).await,
+        (None, _) => own_trees(&app, prefix, (first, last), depth).await,
+    }
+}
+
+/// Returns the trees over all keys between two positions, which `prefix` has selected.
+async fn own_trees(
+    app: &App,
+    prefix: &str,
+    (first, last): (Position, Position),
+    depth: u8,
+) -> Result<Response, ApiError> {
     let slices = first.slice().number()..=last.slice().number();
     let wanted: Vec<Slice> = Slice::all().filter(|slice| slices.contains(&slice.number())).collect();
     let look = move |shard: &Shard<_>| {
@@ -106,22 +128,47 @@ fn positions(prefix: &str) -> Result<(Position, Position), ApiError> {
     Ok((end('0'), end('f')))
 }
 
+/// Returns the tree of one slice over the ranges that both nodes own, which is what anti-entropy compares.
+async fn shared_tree(app: &App, with: NodeId, slice: Slice, depth: u8) -> Result<Response, ApiError> {
+    let shared_with = Some(with.to_string());
+    let trees = app.runtime.shards(move |shard| shard.shared_merkle_view(&with, slice)).await?;
+    let tree = trees.into_iter().flatten().next();
+    let mut tree = tree.ok_or_else(|| ApiError::not_ready(format!("cannot read slice {}", slice.number())))?;
+    tree.nodes.retain(|node| node.level <= depth);
+    Ok(response::json(&SharedDigests {
+        node_id: app.settings.node_id.to_string(),
+        depth: Some(depth),
+        trees: Some(vec![merkle_tree(tree)]),
+        shared_with,
+        ..SharedDigests::default()
+    }))
+}
+
 /// Returns the digests that another node requests for a comparison.
-async fn shared(app: &App, with: &NodeId, below: Option<&str>) -> Result<Response, ApiError> {
+async fn shared(app: &App, with: &NodeId, below: Option<BTreeSet<Part>>) -> Result<Response, ApiError> {
     let node_id = app.settings.node_id.to_string();
     let shared_with = Some(with.to_string());
     let shared = SharedDigests { node_id, shared_with, ..SharedDigests::default() };
-    let Some(below) = below else {
+    let Some(parts) = below else {
         let parts = app.shared_parts(with).await?.into_iter().map(|(part, digest)| (part_text(part), digest));
         return Ok(response::json(&SharedDigests { parts: Some(parts.collect()), ..shared }));
     };
+    Ok(response::json(&SharedDigests { keys: Some(app.shared_keys(with, parts).await?), ..shared }))
+}
+
+fn parse_slice(number: u64) -> Result<Slice, ApiError> {
+    let slice = u8::try_from(number).ok().and_then(|number| Slice::try_from(number).ok());
+    slice.ok_or_else(|| ApiError::invalid(format!("slice must be 0 to {}", SLICES - 1)))
+}
+
+fn parse_parts(below: &str) -> Result<BTreeSet<Part>, ApiError> {
     let malformed =
         || ApiError::invalid(format!("below must be a comma-separated list of SLICE.NUMBER, not {below:?}"));
     let parts: BTreeSet<Part> = below.split(',').map(parse_part).collect::<Option<_>>().ok_or_else(malformed)?;
     if parts.len() > PARTS_MAX {
         return Err(ApiError::invalid(format!("below must list at most {PARTS_MAX} parts")));
     }
-    Ok(response::json(&SharedDigests { keys: Some(app.shared_keys(with, parts).await?), ..shared }))
+    Ok(parts)
 }
 
 fn part_text((slice, number): Part) -> String {

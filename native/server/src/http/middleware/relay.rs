@@ -2,6 +2,7 @@
 
 use axum::response::Response;
 use hyper::{HeaderMap, Uri};
+use quorate_api::encoded;
 use quorate_core::id::NodeId;
 use quorate_core::membership::State;
 use serde_json::value::RawValue;
@@ -26,14 +27,28 @@ impl App {
         headers: &HeaderMap,
         forwarded: &[&str],
     ) -> Result<Option<Response>, ApiError> {
+        self.relay_with_texts(uri, headers, forwarded, &[]).await
+    }
+
+    /// Like [`Self::relay`], but also passes on the parameters in `texts`, which the caller must have validated.
+    pub(crate) async fn relay_with_texts(
+        &self,
+        uri: &Uri,
+        headers: &HeaderMap,
+        numbers: &[&str],
+        texts: &[&str],
+    ) -> Result<Option<Response>, ApiError> {
         let query = Query::of(uri)?;
         let named = query.get("node").map(NodeId::new).transpose()?;
         let Some(name) = named.filter(|name| *name != self.settings.node_id) else { return Ok(None) };
         // The member's own rejection would become a retryable error here.
         query.bounded_timeout()?;
         let mut pairs = Vec::new();
-        for parameter in forwarded {
+        for parameter in numbers {
             pairs.extend(query.number(parameter)?.map(|number| format!("{parameter}={number}")));
+        }
+        for parameter in texts {
+            pairs.extend(query.get(parameter).map(|text| format!("{parameter}={}", encoded(text))));
         }
         let wanted = name.clone();
         let member = self.runtime.node(move |node| {
