@@ -55,6 +55,10 @@ fn layout(context: &Context<LayoutPanel>) -> Option<&LayoutResponse> {
     Some(&context.props().report.value.as_ref()?.layout)
 }
 
+fn is_down(report: &Fetched<Report>, node: &str) -> bool {
+    report.value.as_ref().and_then(|report| report.nodes.get(node)).is_some_and(|member| member.status == "dead")
+}
+
 /// Returns N, R and W.
 fn replication(context: &Context<LayoutPanel>) -> Option<[u8; 3]> {
     let numbers = context.props().report.value.as_ref()?.replication.as_ref()?;
@@ -67,12 +71,20 @@ impl Component for LayoutPanel {
 
     fn create(context: &Context<Self>) -> Self {
         let Props { report, node, .. } = context.props();
-        if let Some((report, node)) = report.value.as_ref().zip(node.as_ref())
-            && report.nodes.get(node).is_some_and(|member| member.status == "dead")
-        {
+        if let Some(node) = node.as_ref().filter(|node| is_down(report, node)) {
             context.link().send_message_batch(vec![Msg::ToggleRemoval(node.clone()), Msg::Preview]);
         }
         Self::default()
+    }
+
+    /// Withdraws the removal of a node that was down and has returned.
+    fn changed(&mut self, context: &Context<Self>, old: &Props) -> bool {
+        let count = self.edits.removed.len();
+        self.edits.removed.retain(|node| !is_down(&old.report, node) || is_down(&context.props().report, node));
+        if self.edits.removed.len() < count {
+            self.plan = None;
+        }
+        true
     }
 
     fn update(&mut self, context: &Context<Self>, msg: Msg) -> bool {

@@ -4,6 +4,7 @@ mod action;
 mod columns;
 mod details;
 mod edits;
+mod join;
 mod layout;
 mod plan;
 pub(crate) mod table;
@@ -41,7 +42,10 @@ pub(crate) fn NodesPage(Props { session, health, node }: &Props) -> Html {
             <NodeTable report={health.report.clone()} />
             <div class="cluster-changes">
                 <LayoutPanel session={session.clone()} report={health.report.clone()} />
-                {upgrade::view(session, report, &health.report.refresh)}
+                <div class="side-panels">
+                    {join::view(report)}
+                    {upgrade::view(session, report, &health.report.refresh)}
+                </div>
             </div>
         }
     </>}
