@@ -6,12 +6,15 @@ use yew::prelude::*;
 
 use super::fields::preview;
 use super::files::download;
+use super::merge_form::MergeForm;
 use crate::dashboard::keys::inspector::compare::{Compare, Side};
 use crate::dashboard::keys::model::clock::{now_ms, timestamp_text};
 use crate::dashboard::keys::model::draft::Draft;
+use crate::dashboard::keys::model::merge::Merge;
 use crate::dashboard::keys::model::snapshot::{Snapshot, ttl_text};
 use crate::dashboard::keys::requests::write::Change;
 use crate::dashboard::keys::state::action::{Action, Prompt};
+use crate::platform::browser::focus_on;
 
 /// The properties of the siblings.
 #[derive(PartialEq, Properties)]
@@ -36,7 +39,11 @@ pub(crate) fn Siblings(props: &Props) -> Html {
     // The two most recently selected siblings are compared.
     let selected = use_state(|| (0, 1));
     let (left, right) = if selected.0.max(selected.1) < count { *selected } else { (0, 1) };
-    let merged = use_memo(snapshot.clone(), |snapshot| Draft::merged(snapshot.clone()));
+    let merge = use_memo(snapshot.clone(), |snapshot| Merge::of(snapshot).map(Rc::new));
+    let merge = (*merge).clone().filter(|_| !is_locked);
+    // The form closes if the siblings change, because its choices would hide that.
+    let opened = use_state(|| None::<Rc<Merge>>);
+    let open = merge.clone().filter(|_| merge == *opened);
     let side = |index: usize| Side { title: title(index), value: Some(snapshot.versions[index].value.clone()) };
     let card = |index: usize| {
         let selected = selected.clone();
@@ -46,8 +53,23 @@ pub(crate) fn Siblings(props: &Props) -> Html {
         };
         sibling(props, index, (count > 2).then_some(compare))
     };
-    let merge = (*merged).clone().filter(|_| !is_locked).map(|draft| {
-        let onclick = dispatch.reform(move |_| Action::Edit(draft.clone()));
+    let on_close = {
+        let snapshot = snapshot.clone();
+        let dispatch = dispatch.clone();
+        let opened = opened.setter();
+        Callback::from(move |text: Option<String>| {
+            opened.set(None);
+            if let Some(text) = text {
+                dispatch.emit(Action::Edit(Draft::merged(snapshot.clone(), &text)));
+            }
+        })
+    };
+    let start = merge.filter(|_| open.is_none()).map(|merge| {
+        let opened = opened.setter();
+        let onclick = move |_: MouseEvent| {
+            opened.set(Some(merge.clone()));
+            focus_on(".key-merge");
+        };
         html! { <button class="button" {onclick}>{"Edit a merge"}</button> }
     });
     let has_crdt = snapshot.versions.iter().any(|version| version.value.crdt_type().is_some());
@@ -59,8 +81,9 @@ pub(crate) fn Siblings(props: &Props) -> Html {
                     <b>{format!("{count} siblings")}</b>{" from concurrent writes"}{cause}
                     {". Saving one value replaces them all."}
                 </p>
-                {merge}
+                {start}
             </div>
+            if let Some(merge) = open { <MergeForm {merge} {on_close} /> }
             <ul>{for (0..count).map(card)}</ul>
             <Compare old={side(left)} new={side(right)} />
         </section>

@@ -49,16 +49,12 @@ impl Draft {
         Self { base, source, value, ttl, is_typed: false, elements }
     }
 
-    /// Starts from a proposed merge of all siblings, with the longest of their TTLs. Returns `None` if there is none.
-    pub(crate) fn merged(base: Rc<Snapshot>) -> Option<Self> {
-        let values = base.versions.iter().map(|version| &version.value);
-        let texts: Option<Vec<&str>> =
-            values.map(|value| value.text().filter(|_| value.is_json() && value.crdt_type().is_none())).collect();
-        let merged = json::merged(&texts?)?;
-        let (source, _) =
-            base.versions.iter().enumerate().max_by_key(|(_, version)| version.ttl_s.unwrap_or(u64::MAX))?;
+    /// Starts from a merge of all siblings, with the longest of their TTLs.
+    pub(crate) fn merged(base: Rc<Snapshot>, text: &str) -> Self {
+        let longest = base.versions.iter().enumerate().max_by_key(|(_, version)| version.ttl_s.unwrap_or(u64::MAX));
+        let source = longest.map_or(0, |(source, _)| source);
         let draft = Self::new(base, source);
-        Some(Self { value: Value::new(&draft.value.content_type, merged), is_typed: true, ..draft })
+        Self { value: Value::new(&draft.value.content_type, text), is_typed: true, ..draft }
     }
 
     /// Returns the value that the edit started from.
@@ -201,7 +197,7 @@ mod tests {
     #[test]
     fn a_merge_has_the_longest_ttl() {
         for (ttls, expected) in [([Some(5), Some(9)], Some(9)), ([None, Some(5)], None)] {
-            let draft = Draft::merged(snapshot(&[("[1]", ttls[0]), ("[2]", ttls[1])])).expect("arrays");
+            let draft = Draft::merged(snapshot(&[("[1]", ttls[0]), ("[2]", ttls[1])]), "[1,2]");
             assert_eq!(draft.ttl_s(&draft.base, 0.0), Ok(expected));
         }
     }

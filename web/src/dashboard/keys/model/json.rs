@@ -1,9 +1,5 @@
-//! Checks, formats and merges JSON as text, so that numbers, escapes and the order of fields stay as they are. Pure.
+//! Checks and formats JSON as text, so that numbers, escapes and the order of fields stay as they are. Pure.
 
-use std::collections::BTreeSet;
-use std::fmt;
-
-use serde::de::{Deserializer, MapAccess, Visitor};
 use serde_json::value::RawValue;
 
 use super::line_endings::{normalized, usual_ending};
@@ -59,52 +55,6 @@ pub(crate) fn formatted(text: &str) -> Option<String> {
     Some(result)
 }
 
-/// Proposes a merge of siblings, given newest first: the union of arrays, or of the fields of objects with the newest
-/// value of each. Returns `None` for other values.
-pub(crate) fn merged(texts: &[&str]) -> Option<String> {
-    let mut known = BTreeSet::<String>::new();
-    let mut parts = Vec::<String>::new();
-    let is_array = texts.first()?.trim_start().starts_with('[');
-    for text in texts {
-        let found = if is_array { items(text)? } else { fields(text)? };
-        let (ids, new): (Vec<_>, Vec<_>) = found.into_iter().filter(|(id, _)| !known.contains(id)).unzip();
-        known.extend(ids);
-        parts.extend(new);
-    }
-    let joined = parts.join(",");
-    formatted(&if is_array { format!("[{joined}]") } else { format!("{{{joined}}}") })
-}
-
-/// Returns the items of an array, each with its identity in a merge.
-fn items(text: &str) -> Option<Vec<(String, String)>> {
-    let items: Vec<&RawValue> = serde_json::from_str(text).ok()?;
-    items.into_iter().map(|item| Some((formatted(item.get())?, item.get().into()))).collect()
-}
-
-/// Returns the fields of an object in their order, each with its name.
-fn fields(text: &str) -> Option<Vec<(String, String)>> {
-    struct Fields;
-    impl<'de> Visitor<'de> for Fields {
-        type Value = Vec<(String, String)>;
-
-        fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-            f.write_str("an object")
-        }
-
-        fn visit_map<A: MapAccess<'de>>(self, mut map: A) -> Result<Self::Value, A::Error> {
-            let mut fields = Vec::new();
-            while let Some((name, value)) = map.next_entry::<String, &RawValue>()? {
-                let field = format!("{}:{}", serde_json::Value::from(name.as_str()), value.get());
-                fields.push((name, field));
-            }
-            Ok(fields)
-        }
-    }
-    let mut deserializer = serde_json::Deserializer::from_str(text);
-    let fields = deserializer.deserialize_map(Fields).ok()?;
-    deserializer.end().ok().map(|()| fields)
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -128,17 +78,5 @@ mod tests {
             1.50,\n    {}\n  ]\n}";
         assert_eq!(formatted(text).as_deref(), Some(expected));
         assert_eq!(formatted("{,}"), None);
-    }
-
-    #[test]
-    fn a_merge_is_the_union_of_arrays_or_of_fields() {
-        for (texts, expected) in [
-            ([r#"["milk", 1, 1]"#, r#"["milk", "eggs"]"#], Some(r#"["milk",1,1,"eggs"]"#)),
-            ([r#"{"b":2}"#, r#"{"a":12345678901234567890123,"b":1}"#], Some(r#"{"b":2,"a":12345678901234567890123}"#)),
-            ([r#"{"a":1}"#, "[2]"], None),
-            (["1", "2"], None),
-        ] {
-            assert_eq!(merged(&texts), expected.and_then(formatted), "{texts:?}");
-        }
     }
 }

@@ -7,6 +7,7 @@ pub(super) mod elements;
 pub(super) mod escape;
 pub(super) mod json;
 pub(super) mod line_endings;
+pub(super) mod merge;
 pub(super) mod name;
 pub(super) mod snapshot;
 pub(super) mod value;
