@@ -75,6 +75,12 @@ async function discard() {
   await confirm("Discard");
 }
 
+async function mergeAllItems() {
+  await button("Edit a merge").click();
+  await page.getByLabel("All items").check();
+  await button("Continue").click();
+}
+
 async function assertAccessible() {
   const violations = await audit(page, ".keys-page");
   assert.deepEqual(violations.map(({ id, nodes }) => `${id}: ${nodes.map((node) => node.html).join(" ")}`), []);
@@ -186,7 +192,7 @@ for (const keyspace of KEYSPACES) {
         return discard();
       }
       await shows("2 siblings");
-      await button("Edit a merge").click();
+      await mergeAllItems();
       await save();
       const merged = await read(keyspace, "race");
       assert.deepEqual([merged.value.sort(), merged.siblings], [["application", "operator"], undefined]);
@@ -360,12 +366,60 @@ test("a retry does not create a strong key twice", async () => {
   assert.equal(await read("strong", "once"), undefined);
 });
 
+test("a merge marks each field that differs, and makes the user choose", async () => {
+  await store("eventual", "shirt", '{"id":7,"color":"red","size":1,"sale":true}');
+  const { context } = await read("eventual", "shirt");
+  await store("eventual", "shirt", '{"id":7,"color":"blue","size":1,"sale":true}', { context });
+  await store("eventual", "shirt", '{"id":7,"color":"red","size":2}', { context });
+  await openKey("eventual", "shirt");
+  await button("Edit a merge").click();
+  await shows("3 differences undecided", ".key-merge");
+  assert.deepEqual(await page.locator(".key-merge legend").allTextContents(), ["color", "size", "sale"]);
+  await assertAccessible();
+  for (const [field, hasText] of Object.entries({ color: "blue", size: /Sibling \d2$/, sale: "no such field" })) {
+    assert.ok(await button("Continue").isDisabled());
+    await page.getByRole("group", { name: field }).locator("div", { hasText }).getByRole("radio").check();
+  }
+  await button("Continue").click();
+  await save();
+  const { value, siblings } = await read("eventual", "shirt");
+  assert.deepEqual([value, siblings], [{ id: 7, color: "blue", size: 2 }, undefined]);
+});
+
+test("a delete discards the key's unsaved edit, and says so first", async () => {
+  await store("eventual", "doomed", "1");
+  await openKey("eventual", "doomed");
+  await editor().fill("2");
+  await button("Delete…").click();
+  await shows("Your unsaved edit is discarded too", "dialog");
+  await confirm("Delete");
+  await shows("Deleted.", ".key-status");
+  assert.equal(await page.locator(".key-conflict, .key-editor").count(), 0);
+});
+
+test("a delete that fails after the user has left its key is reported", async () => {
+  await store("strong", "kept", "1");
+  await openKey("strong", "kept");
+  const sent = new Promise((resolve) => page.route(/\/transaction$/, resolve, { times: 1 }));
+  await button("Delete…").click();
+  await confirm("Delete");
+  const route = await sent;
+  await openKey("eventual", "doomed");
+  await store("strong", "kept", "2");
+  await route.continue();
+  await shows("kept: Your delete failed: the key changed after you read it.", ".banner");
+  await page.locator(".banner").getByRole("link", { name: "kept" }).click();
+  await shows("kept", "#key-title");
+  await button("Dismiss").click();
+  await page.locator(".banner").waitFor({ state: "detached" });
+});
+
 test("a merge of large siblings can be edited", async () => {
   const { context } = await (await fetch(`${api.address}/kv/get?key=ids`)).json();
   const ids = (first) => JSON.stringify(Array.from({ length: 15_000 }, (_, index) => first + index));
   for (const first of [100_000, 200_000]) await store("eventual", "ids", ids(first), { context });
   await openKey("eventual", "ids");
-  await button("Edit a merge").click();
+  await mergeAllItems();
   assert.equal(JSON.parse(await editor().inputValue()).length, 30_000);
   await discard();
 });
@@ -516,6 +570,27 @@ test("the list pages through all keys, and works by keyboard and on a phone", as
   assert.ok(await page.locator(".key-detail").evaluate((pane) => pane.scrollWidth <= pane.clientWidth));
   await page.setViewportSize(DESK);
   await bound("From key", "");
+});
+
+test("each page of the list starts at its top, and is part of the address", async () => {
+  const keys = Array.from({ length: 410 }, (_, index) => `row:${String(index).padStart(3, "0")}`);
+  await post("/api/v1/batch", { operations: keys.map((put) => ({ put, value: 1 })) });
+  const rows = page.locator(".key-rows");
+  await visit("#/keys/eventual?prefix=row:&from=row:001");
+  await shows("Page 1: 200 keys", ".key-scan");
+  await rows.evaluate((list) => list.scrollTo(0, list.scrollHeight));
+  await button("Next").click();
+  await shows("Page 2: 200 keys", ".key-scan");
+  assert.equal(await rows.evaluate((list) => list.scrollTop), 0);
+  await rows.getByRole("link").first().click();
+  await shows("row:201", "#key-title");
+  await page.reload();
+  await shows("Page 2: 200 keys", ".key-scan");
+  assert.equal(await page.getByLabel("From key").inputValue(), "row:001");
+  await button("Previous").click();
+  await shows(/^row:001/, ".key-rows");
+  await page.goBack();
+  await shows(/^row:201/, ".key-rows");
 });
 
 test("without a key index, a scan of a million keys is bounded, and ends when the prefix changes", async () => {

@@ -8,6 +8,7 @@ use super::failover::Contact;
 use super::header::{Header, page_name};
 use super::health::{Health, use_health};
 use super::keys::KeysPage;
+use super::late_failures::{LateFailure, use_late_failures};
 use super::live::Live;
 use super::nodes::NodesPage;
 use super::notice;
@@ -51,6 +52,7 @@ pub(crate) fn Frame(props: &Props) -> Html {
     live.snapshot.model.borrow_mut().failures = health.failures();
     live.snapshot.model.borrow_mut().live_regions = health.regions();
     let verdict = verdict(props, &health);
+    let (on_failure, late_failures) = use_late_failures();
     let is_signed_in = props.prompt.is_none();
     let page = if is_signed_in { page_name(route) } else { "Sign in" };
     use_effect_with(title(verdict.as_ref(), page, props.cluster_name.as_deref()), |title| {
@@ -70,12 +72,12 @@ pub(crate) fn Frame(props: &Props) -> Html {
             <Header route={is_signed_in.then(|| route.clone())} cluster_name={props.cluster_name.clone()}
                 node={live.served_by.clone().filter(|_| responds)} {verdict} rights={session.rights.clone()}
                 on_sign_out={&props.on_sign_out} {on_shortcut} />
-            <div role="status">if is_signed_in { {props.banner.clone()} }</div>
+            <div role="status">if is_signed_in { {props.banner.clone()}{late_failures} }</div>
             if let Some(prompt) = props.prompt { <SignIn {prompt} on_token={&props.on_token} /> }
             // The page stays mounted behind the sign-in form, so that an unsaved edit survives a renewed token.
             <main class="page" ref={main} hidden={!is_signed_in}>
                 <h1 class="spoken">{page_name(route)}</h1>
-                if live.served_by.is_some() { {content(props, health)} }
+                if live.served_by.is_some() { {content(props, health, on_failure)} }
             </main>
         </div>
     }
@@ -99,13 +101,13 @@ fn title(verdict: Option<&Verdict>, page: &str, cluster_name: Option<&str>) -> S
     parts.into_iter().flatten().collect::<Vec<_>>().join(" · ")
 }
 
-fn content(props: &Props, health: Health) -> Html {
+fn content(props: &Props, health: Health, on_failure: Callback<LateFailure>) -> Html {
     let session = props.session.clone();
     let live = props.live.clone();
     match props.route.clone() {
         Route::Keys(route) => html! {
             <ContextProvider<Failures> context={health.failures()}>
-                <KeysPage {session} {route} />
+                <KeysPage {session} {route} {on_failure} />
             </ContextProvider<Failures>>
         },
         Route::Unknown => html! {

@@ -55,6 +55,54 @@ pub(crate) struct KeysRoute {
     pub(crate) key: Option<String>,
     /// The prefix of the listed keys.
     pub(crate) prefix: String,
+    /// The range of the listed eventual keys.
+    pub(crate) range: Range,
+    /// The cursors at which the list's pages after the first begin, up to the current one.
+    pub(crate) pages: Vec<String>,
+}
+
+impl KeysRoute {
+    /// Returns the first page of the same prefix and range, with the same key open.
+    #[must_use]
+    pub(crate) fn first_page(&self) -> Self {
+        Self { pages: Vec::new(), ..self.clone() }
+    }
+
+    fn parse(keyspace: Keyspace, key: &str, query: &str) -> Option<Self> {
+        let key = Some(decode(key)?).filter(|key| !key.is_empty());
+        let mut route = Self { keyspace, key, ..Self::default() };
+        for (name, value) in query.split('&').filter_map(|pair| pair.split_once('=')) {
+            match name {
+                "prefix" => route.prefix = decode(value)?,
+                "from" => route.range.from = decode(value)?,
+                "to" => route.range.to = decode(value)?,
+                "page" => route.pages.push(decode(value)?),
+                _ => {}
+            }
+        }
+        Some(route)
+    }
+
+    fn href(&self) -> String {
+        let encode = |text: &str| utf8_percent_encode(text, ESCAPED).to_string();
+        let key = self.key.as_deref().map(|key| format!("/{}", encode(key))).unwrap_or_default();
+        let mut href = format!("#/keys/{}{key}", self.keyspace.name());
+        let filters = [("prefix", &self.prefix), ("from", &self.range.from), ("to", &self.range.to)];
+        let parameters = filters.into_iter().chain(self.pages.iter().map(|cursor| ("page", cursor)));
+        for (index, (name, value)) in parameters.filter(|(_, value)| !value.is_empty()).enumerate() {
+            _ = write!(href, "{}{name}={}", if index == 0 { '?' } else { '&' }, encode(value));
+        }
+        href
+    }
+}
+
+/// A range of keys. An empty bound is open.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Range {
+    /// The first key.
+    pub(crate) from: String,
+    /// The key after the last.
+    pub(crate) to: String,
 }
 
 /// A view of the Trace page that is not a stage view.
@@ -118,9 +166,7 @@ impl Route {
                     "strong" => Keyspace::Strong,
                     _ => return None,
                 };
-                let prefix = query.split('&').find_map(|pair| pair.strip_prefix("prefix=")).unwrap_or_default();
-                let key = Some(decode(key)?).filter(|key| !key.is_empty());
-                Some(Self::Keys(KeysRoute { keyspace, key, prefix: decode(prefix)? }))
+                KeysRoute::parse(keyspace, key, query).map(Self::Keys)
             }
             _ => None,
         }
@@ -129,19 +175,9 @@ impl Route {
     /// Returns the address, for a link.
     #[must_use]
     pub(crate) fn href(&self) -> String {
-        let encode = |text| utf8_percent_encode(text, ESCAPED);
         match self {
-            Self::Nodes(Some(name)) => format!("#/nodes/{}", encode(name)),
-            Self::Keys(KeysRoute { keyspace, key, prefix }) => {
-                let mut href = format!("#/keys/{}", keyspace.name());
-                if let Some(key) = key {
-                    _ = write!(href, "/{}", encode(key));
-                }
-                if !prefix.is_empty() {
-                    _ = write!(href, "?prefix={}", encode(prefix));
-                }
-                href
-            }
+            Self::Nodes(Some(name)) => format!("#/nodes/{}", utf8_percent_encode(name, ESCAPED)),
+            Self::Keys(route) => route.href(),
             _ => format!("#/{}", FIXED.iter().find(|(_, route)| route == self).map_or("", |(path, _)| path)),
         }
     }
@@ -169,7 +205,13 @@ mod tests {
     #[test]
     fn every_page_is_parsed_from_its_own_address() {
         let keys = ["user:12", "a/b/", "/", "..", "a?prefix=b#c", "100% é &+"].map(|text| {
-            Route::Keys(KeysRoute { keyspace: Keyspace::Strong, key: Some(text.into()), prefix: text.into() })
+            Route::Keys(KeysRoute {
+                keyspace: Keyspace::Strong,
+                key: Some(text.into()),
+                prefix: text.into(),
+                range: Range { from: "a".into(), to: text.into() },
+                pages: vec![text.into(), "z".into()],
+            })
         });
         let others = [Route::node("node-1"), Route::Keys(KeysRoute::default())];
         let stages = StageView::of(true).map(Route::Stage);

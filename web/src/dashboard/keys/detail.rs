@@ -18,18 +18,19 @@ use super::model::draft::Draft;
 use super::model::json;
 use super::model::name::Name;
 use super::model::snapshot::Snapshot;
-use super::model::value::Value;
+use super::model::value::{Value, visible};
 use super::requests::change::Edit;
 use super::requests::read::read;
-use super::requests::task::Task;
 use super::requests::write::{Change, Outcome, Write, send_change};
 use super::state::action::{Action, Prompt};
 use super::state::unsaved;
 use super::state::{State, Status, clear_saved};
 use crate::dashboard::http::Error;
+use crate::dashboard::late_failures::LateFailure;
 use crate::dashboard::live::is_hidden;
-use crate::dashboard::route::Keyspace;
+use crate::dashboard::route::{KeysRoute, Keyspace, Route};
 use crate::dashboard::session::Session;
+use crate::dashboard::task::Task;
 use crate::platform::browser::{focus_on, media_matches};
 
 /// The pause between two reads of a key that keeps changing.
@@ -44,14 +45,16 @@ pub(super) struct Props {
     pub(super) session: Session,
     /// The key.
     pub(super) name: Name,
-    /// The prefix of the list beside it.
-    pub(super) prefix: String,
+    /// The list beside it.
+    pub(super) list: KeysRoute,
     /// A number that changes when the user asks to create this key; 0 if they have not.
     pub(super) creation: u32,
     /// Called with each new read.
     pub(super) on_read: Callback<(Name, Rc<Snapshot>)>,
     /// Called when the key gains or loses an unsaved edit.
     pub(super) on_unsaved: Callback<()>,
+    /// Called if a write fails after the user has left the key.
+    pub(super) on_failure: Callback<LateFailure>,
 }
 
 /// A message to the open key.
@@ -154,8 +157,8 @@ impl Component for Detail {
     }
 
     fn view(&self, context: &Context<Self>) -> Html {
-        let Props { session, name, prefix, .. } = context.props();
-        let pane = Pane { state: &self.state, session, prefix, dispatch: &self.dispatch };
+        let Props { session, name, list, .. } = context.props();
+        let pane = Pane { state: &self.state, session, list, dispatch: &self.dispatch };
         let session = session.clone();
         let key = AttrValue::from(name.key.clone());
         html! {
@@ -218,10 +221,10 @@ impl Detail {
             Action::ToggleComparison => self.state.is_comparing ^= true,
             Action::Prompt(prompt) => self.state.prompt = Some(prompt),
             Action::Close(is_confirmed) => match self.state.prompt.take().filter(|_| is_confirmed) {
-                Some(Prompt::Confirm(change)) => self.write(context, Write::new(change)),
+                Some(Prompt::Confirm(change)) => self.write(context, self.new_write(change)),
                 Some(Prompt::InvalidJson(draft, _)) => {
                     self.state.set_draft(Some(draft.clone()));
-                    self.write(context, Write::new(Change::Save(draft)));
+                    self.write(context, self.new_write(Change::Save(draft)));
                 }
                 Some(Prompt::Discard(replacement)) => self.state.set_draft(replacement),
                 Some(Prompt::Curl) | None => {}
@@ -241,8 +244,12 @@ impl Detail {
         } else {
             let change = Change::Save(draft);
             let retry = self.state.unknown.clone().map(|(write, _)| write).filter(|write| write.change == change);
-            self.write(context, retry.unwrap_or_else(|| Write::new(change)));
+            self.write(context, retry.unwrap_or_else(|| self.new_write(change)));
         }
+    }
+
+    fn new_write(&self, change: Change) -> Write {
+        Write::new(change, unsaved::get(&self.state.name))
     }
 
     /// Starts a write. Unlike a read, it continues if the user leaves the page.
@@ -256,12 +263,18 @@ impl Detail {
         // Last-writer-wins keeps no sibling of a write that a sloppy quorum has missed.
         let is_strict = self.state.is_lww != Some(false);
         let on_unsaved = context.props().on_unsaved.clone();
+        let report = late_report(context);
         context.link().send_future(async move {
             let outcome = write.execute(&session, &name, is_strict).await;
             if matches!(outcome, Outcome::Applied(_)) {
-                clear_saved(&name, &write.change);
+                clear_saved(&name, &write);
                 on_unsaved.emit(());
             }
+            let action = if matches!(write.change, Change::Save(_)) { "save" } else { "delete" };
+            // A failed retry says nothing about the attempts before it.
+            let unknown = Outcome::Unknown("the retry has failed".into());
+            let is_open = write.is_retry && !matches!(outcome, Outcome::Applied(_));
+            report(if is_open { unknown.failure(action) } else { outcome.failure(action) });
             Msg::Written(write, outcome)
         });
     }
@@ -274,8 +287,10 @@ impl Detail {
         self.state.status = None;
         let session = context.props().session.clone();
         let name = self.state.name.clone();
+        let report = late_report(context);
         context.link().send_future(async move {
             let outcome = send_change(&session, &name, &edit).await;
+            report(outcome.failure("change"));
             Msg::Changed(edit, outcome)
         });
     }
@@ -383,5 +398,19 @@ impl Detail {
             self.read(context, Duration::ZERO);
         }
         !ttls.is_empty()
+    }
+}
+
+/// Returns a function that reports a failure to the frame, if the user has left the key by then.
+fn late_report(context: &Context<Detail>) -> impl FnOnce(Option<String>) + use<> {
+    let link = context.link().clone();
+    let Props { name, on_failure, .. } = context.props();
+    let on_failure = on_failure.clone();
+    let key = visible(&name.key);
+    let href = Route::key(name.keyspace, &name.key).href();
+    move |failure| {
+        if let Some(text) = failure.filter(|_| link.get_component().is_none()) {
+            on_failure.emit(LateFailure { key, href, text });
+        }
     }
 }

@@ -7,7 +7,7 @@ use web_sys::HtmlInputElement;
 use yew::prelude::*;
 
 use super::browser::list::List;
-use super::browser::range::{self, Range};
+use super::browser::range::RangeFields;
 use super::browser::search::Search;
 use super::detail::Detail;
 use super::editor::dialog::Dialog;
@@ -15,9 +15,10 @@ use super::model::name::Name;
 use super::model::snapshot::Snapshot;
 use super::model::value::visible;
 use super::state::unsaved;
+use crate::dashboard::late_failures::LateFailure;
 use crate::dashboard::notice;
 use crate::dashboard::rights::Role;
-use crate::dashboard::route::{KeysRoute, Keyspace, Route};
+use crate::dashboard::route::{KeysRoute, Keyspace, Range, Route};
 use crate::dashboard::session::Session;
 
 /// The page's properties.
@@ -27,18 +28,19 @@ pub(crate) struct Props {
     pub(crate) session: Session,
     /// The keys to list, and the key to open.
     pub(crate) route: KeysRoute,
+    /// Called if a write fails after the user has left its key.
+    pub(crate) on_failure: Callback<LateFailure>,
 }
 
 /// Renders the page.
 #[component]
-pub(crate) fn KeysPage(Props { session, route }: &Props) -> Html {
+pub(crate) fn KeysPage(Props { session, route, on_failure }: &Props) -> Html {
     let latest = use_state(|| None::<(Name, Rc<Snapshot>)>);
     let on_read = use_callback(latest.setter(), |read, setter| setter.set(Some(read)));
     let rerender = use_force_update();
     let on_unsaved = use_callback((), move |(), ()| rerender.force_update());
     let is_naming = use_state(|| false);
     let creation = use_state_eq(|| None::<(Name, u32)>);
-    let range = use_state_eq(Range::default);
     let is_eventual = route.keyspace == Keyspace::Eventual;
     let rights = &session.rights;
     let follows = use_state_eq(|| false);
@@ -54,19 +56,21 @@ pub(crate) fn KeysPage(Props { session, route }: &Props) -> Html {
     });
     let on_named = {
         let is_naming = is_naming.clone();
-        let prefix = route.prefix.clone();
+        let list = route.clone();
         Callback::from(move |name: Option<Name>| {
             is_naming.set(false);
-            name.iter().for_each(|name| name.route(&prefix).go());
+            name.iter().for_each(|name| name.route(&list).go());
             creation.set(name.map(|name| (name, requested + 1)));
         })
     };
     let start_naming = is_naming.setter();
     let detail = open.clone().map(|name| {
-        let address = name.route("").href();
+        let address = Route::key(name.keyspace, &name.key).href();
         let session = session.clone();
-        let prefix = route.prefix.clone();
-        html! { <Detail key={address} {session} {name} {prefix} creation={requested} {on_read} {on_unsaved} /> }
+        let list = route.clone();
+        html! {
+            <Detail key={address} {session} {name} {list} creation={requested} {on_read} {on_unsaved} {on_failure} />
+        }
     });
     html! {
         <div class={classes!("keys-page", open.is_some().then_some("has-open-key"))}>
@@ -79,12 +83,12 @@ pub(crate) fn KeysPage(Props { session, route }: &Props) -> Html {
                     </button>
                 </div>
                 <Search route={route.clone()} listed={prefix.clone()} />
-                if is_eventual { {range::fields(&range)} }
+                if is_eventual { <RangeFields range={route.range.clone()} /> }
                 {shortcuts(session, &listed)}
                 <div class="key-results">
                     if rights.allows(prefix) {
-                        <List key={format!("{}/{prefix}/{:?}", route.keyspace.name(), *range)} session={session.clone()}
-                            range={if is_eventual { (*range).clone() } else { Range::default() }}
+                        <List key={format!("{}/{prefix}/{:?}", route.keyspace.name(), route.range)} session={session.clone()}
+                            range={if is_eventual { route.range.clone() } else { Range::default() }}
                             route={listed.clone()} latest={(*latest).clone()} {follows} />
                     } else {
                         <p class="key-note">{"Your token cannot list this prefix."}</p>
@@ -99,7 +103,7 @@ pub(crate) fn KeysPage(Props { session, route }: &Props) -> Html {
 
 fn tabs(route: &KeysRoute) -> Html {
     let tab = |keyspace: Keyspace, label: &'static str| {
-        let href = Route::Keys(KeysRoute { keyspace, key: None, prefix: route.prefix.clone() }).href();
+        let href = Route::Keys(KeysRoute { keyspace, key: None, ..route.first_page() }).href();
         html! { <a {href} aria-current={(keyspace == route.keyspace).then_some("true")}>{label}</a> }
     };
     html! {
@@ -112,7 +116,7 @@ fn tabs(route: &KeysRoute) -> Html {
 /// Links to the token's prefixes, and to the keys with unsaved edits.
 fn shortcuts(session: &Session, route: &KeysRoute) -> Html {
     let prefix = |prefix: &String| {
-        let href = Route::Keys(KeysRoute { prefix: prefix.clone(), ..route.clone() }).href();
+        let href = Route::Keys(KeysRoute { prefix: prefix.clone(), ..route.first_page() }).href();
         html! {
             <a class="mono" {href} aria-current={route.prefix.starts_with(prefix).then_some("true")}>
                 {visible(prefix)}
@@ -124,7 +128,7 @@ fn shortcuts(session: &Session, route: &KeysRoute) -> Html {
         unsaved::names().into_iter().filter(|name| !is_open(name) && session.rights.allows(&name.key)).collect();
     let edit = |name: &Name| {
         html! {
-            <a class="mono" href={name.route(&route.prefix).href()} title={format!("{} key", name.keyspace.name())}>
+            <a class="mono" href={name.route(route).href()} title={format!("{} key", name.keyspace.name())}>
                 {visible(&name.key)}
             </a>
         }

@@ -12,9 +12,9 @@ use super::listing::PAGE_KEYS;
 use crate::dashboard::http::{Error, Request};
 use crate::dashboard::keys::model::snapshot::Snapshot;
 use crate::dashboard::keys::requests::read;
-use crate::dashboard::keys::requests::task::Task;
 use crate::dashboard::poll::use_poll;
 use crate::dashboard::session::Session;
+use crate::dashboard::task::Task;
 use crate::text::format;
 
 /// The time for which a request waits. An abandoned one holds one of the browser's few connections that long.

@@ -10,16 +10,15 @@ use yew::prelude::*;
 
 use super::follow::{Follow, Update};
 use super::listing::{self, Batch, Listing, PAGE_KEYS};
-use super::range::Range;
 use super::rows;
 use crate::dashboard::http::Error;
 use crate::dashboard::keys::model::clock::{now_ms, time_text};
 use crate::dashboard::keys::model::name::Name;
 use crate::dashboard::keys::model::snapshot::Snapshot;
-use crate::dashboard::keys::requests::task::Task;
 use crate::dashboard::live::is_hidden;
-use crate::dashboard::route::{KeysRoute, Keyspace};
+use crate::dashboard::route::{KeysRoute, Keyspace, Range, Route};
 use crate::dashboard::session::Session;
+use crate::dashboard::task::Task;
 use crate::text::format;
 
 /// The number of requests after which a scan pauses. A rare prefix would otherwise read the whole store unasked.
@@ -32,7 +31,7 @@ const TICK_MS: u32 = 5_000;
 pub(crate) struct Props {
     /// The session.
     pub(crate) session: Session,
-    /// The keyspace, the prefix and the open key.
+    /// The keyspace, the prefix, the page and the open key.
     pub(crate) route: KeysRoute,
     /// The range of the listed keys.
     pub(crate) range: Range,
@@ -66,8 +65,6 @@ pub(crate) enum Msg {
 #[derive(Default)]
 pub(crate) struct List {
     listing: Listing,
-    /// The cursors at which the pages after the first begin, up to the current one.
-    page_starts: Vec<String>,
     scan: Option<Task>,
     requests_left: u32,
     error: Option<Error>,
@@ -92,7 +89,7 @@ impl Component for List {
 
     fn changed(&mut self, context: &Context<Self>, old: &Props) -> bool {
         let Props { session, route, latest, .. } = context.props();
-        if session.rights != old.session.rights {
+        if session.rights != old.session.rights || route.pages != old.route.pages {
             self.load_page(context);
         } else if *session != old.session && (self.scan.is_some() || self.error.is_some()) {
             self.resume(context);
@@ -108,13 +105,14 @@ impl Component for List {
     fn update(&mut self, context: &Context<Self>, msg: Msg) -> bool {
         match msg {
             Msg::Refresh | Msg::Followed(Update::Restart) => self.load_page(context),
-            Msg::Next => {
-                self.page_starts.extend(self.listing.cursor.clone());
-                self.load_page(context);
-            }
-            Msg::Previous => {
-                self.page_starts.pop();
-                self.load_page(context);
+            Msg::Next | Msg::Previous => {
+                let mut route = context.props().route.clone();
+                if matches!(msg, Msg::Next) {
+                    route.pages.extend(self.listing.cursor.clone());
+                } else {
+                    route.pages.pop();
+                }
+                Route::Keys(route).go();
             }
             Msg::Resume => self.resume(context),
             Msg::SkipUnavailable => {
@@ -165,8 +163,8 @@ impl Component for List {
                 }
                 <p role="status">{self.status(context.props())}</p>
                 <div class="key-buttons">
-                    if has_next || !self.page_starts.is_empty() {
-                        {button("Previous", || Msg::Previous, !self.page_starts.is_empty())}
+                    if has_next || !route.pages.is_empty() {
+                        {button("Previous", || Msg::Previous, !route.pages.is_empty())}
                         {button("Next", || Msg::Next, has_next)}
                     }
                     if is_idle && !is_finished && !has_next {
@@ -191,7 +189,7 @@ impl List {
     /// Replaces or removes the row of a key, or adds one if the key belongs on this page.
     fn update_row(&mut self, Props { route, range, .. }: &Props, key: &str, snapshot: &Snapshot) {
         let is_after = |cursor: &String| parse_key_cursor(cursor).map(|last| key > last.as_str());
-        let has_begun = self.page_starts.last().is_none_or(|start| is_after(start) == Some(true));
+        let has_begun = route.pages.last().is_none_or(|start| is_after(start) == Some(true));
         let has_not_ended = self.listing.is_finished || self.listing.cursor.as_ref().and_then(is_after) == Some(false);
         let is_listed = key.starts_with(&route.prefix) && range.contains(key);
         let is_sorted = route.keyspace == Keyspace::Eventual && !self.is_ring_order;
@@ -206,9 +204,12 @@ impl List {
     }
 
     fn load_page(&mut self, context: &Context<Self>) {
-        self.listing = Listing { cursor: self.page_starts.last().cloned(), ..Listing::default() };
-        self.has_skipped &= !self.page_starts.is_empty();
-        self.is_ring_order &= !self.page_starts.is_empty();
+        let route = &context.props().route;
+        let start = route.pages.last();
+        self.listing = Listing { cursor: start.cloned(), ..Listing::default() };
+        self.has_skipped &= start.is_some();
+        self.is_ring_order =
+            route.keyspace == Keyspace::Eventual && start.is_some_and(|start| parse_key_cursor(start).is_none());
         self.listed_at_ms = now_ms();
         self.resume(context);
     }
@@ -268,7 +269,7 @@ impl List {
 
     fn status(&self, Props { route, range, .. }: &Props) -> String {
         let count = self.listing.rows.len();
-        let page = self.page_starts.len() + 1;
+        let page = route.pages.len() + 1;
         let keys = format::count(count, "key");
         let percent = self.listing.percent();
         let scanned = if self.is_ring_order { format!(", {percent} % of the ring scanned") } else { String::new() };

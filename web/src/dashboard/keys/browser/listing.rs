@@ -5,11 +5,10 @@ use quorate_core::id::Key;
 use quorate_core::listing::{key_cursor_text, parse_cursor};
 use serde_json::json;
 
-use super::range::Range;
 use crate::dashboard::http::{Error, Request};
 use crate::dashboard::keys::model::clock::now_ms;
 use crate::dashboard::keys::model::snapshot::Snapshot;
-use crate::dashboard::route::Keyspace;
+use crate::dashboard::route::{Keyspace, Range};
 use crate::dashboard::session::Session;
 use crate::text::format;
 

@@ -3,16 +3,11 @@
 use std::fmt::Write as _;
 
 use quorate_api::encoded;
+use web_sys::HtmlInputElement;
 use yew::prelude::*;
 
+use crate::dashboard::route::{Range, Route};
 use crate::platform::browser::value_of;
-
-/// A range of keys. An empty bound is open.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Range {
-    from: String,
-    to: String,
-}
 
 impl Range {
     /// Returns true if it has all keys.
@@ -35,23 +30,46 @@ impl Range {
     }
 }
 
+/// The fields' properties.
+#[derive(PartialEq, Properties)]
+pub(crate) struct Props {
+    /// The range in the page's address.
+    pub(crate) range: Range,
+}
+
 /// Renders the fields. A bound applies on Enter, or when its field loses the focus.
-pub(crate) fn fields(range: &UseStateHandle<Range>) -> Html {
-    let field = |label: &'static str, bound: fn(&mut Range) -> &mut String| {
-        let (range, value) = (range.clone(), bound(&mut (**range).clone()).clone());
+#[component]
+pub(crate) fn RangeFields(Props { range }: &Props) -> Html {
+    let from = use_field(&range.from);
+    let to = use_field(&range.to);
+    let field = |label: &'static str, input: NodeRef, bound: fn(&mut Range) -> &mut String| {
         let onchange = move |event: Event| {
-            let mut next = (*range).clone();
-            *bound(&mut next) = value_of(&event);
-            range.set(next);
+            // The properties may still lack a change of the other bound.
+            if let Route::Keys(mut route) = Route::current() {
+                *bound(&mut route.range) = value_of(&event);
+                Route::Keys(route.first_page()).replace();
+            }
         };
         html! {
-            <input class="mono" aria-label={label} placeholder={label} ~defaultValue={value} {onchange} autocomplete="off"
+            <input ref={input} class="mono" aria-label={label} placeholder={label} {onchange} autocomplete="off"
                 autocapitalize="off" spellcheck="false" />
         }
     };
     html! {
         <div class="key-range">
-            {field("From key", |range| &mut range.from)}{field("Before key", |range| &mut range.to)}
+            {field("From key", from, |range| &mut range.from)}{field("Before key", to, |range| &mut range.to)}
         </div>
     }
+}
+
+/// Sets a field's text only when `value` changes, so that a redraw keeps what is being typed.
+#[hook]
+fn use_field(value: &str) -> NodeRef {
+    let field = use_node_ref();
+    use_effect_with((field.clone(), value.to_owned()), |(field, value)| {
+        if let Some(input) = field.cast::<HtmlInputElement>() {
+            input.set_value(value);
+        }
+    });
+    field
 }

@@ -16,7 +16,7 @@ use crate::text::format;
 pub(crate) fn view(rows: &[Row], route: &KeysRoute) -> Html {
     let open = rows.iter().position(|row| Some(&row.key) == route.key.as_ref());
     let item = |(index, row): (usize, &Row)| {
-        let href = Name { keyspace: route.keyspace, key: row.key.clone() }.route(&route.prefix).href();
+        let href = Name { keyspace: route.keyspace, key: row.key.clone() }.route(route).href();
         let name = visible(&row.key);
         let tabindex = if index == open.unwrap_or(0) { "0" } else { "-1" };
         html! {
@@ -28,8 +28,9 @@ pub(crate) fn view(rows: &[Row], route: &KeysRoute) -> Html {
             </li>
         }
     };
+    // Each page gets a new element, which is scrolled to its top.
     html! {
-        <ul class="key-rows" onkeydown={|event: KeyboardEvent| move_focus(&event)}>
+        <ul key={route.pages.len()} class="key-rows" onkeydown={|event: KeyboardEvent| move_focus(&event)}>
             {for rows.iter().enumerate().map(item)}
         </ul>
     }

@@ -54,7 +54,9 @@ impl Component for Search {
     }
 
     fn update(&mut self, context: &Context<Self>, msg: Msg) -> bool {
-        let route = KeysRoute { prefix: self.typed.clone(), ..context.props().route.clone() };
+        let Props { route, listed } = context.props();
+        let route = if self.typed == *listed { route.clone() } else { route.first_page() };
+        let route = KeysRoute { prefix: self.typed.clone(), ..route };
         self.debounce = None;
         match msg {
             Msg::Typed(typed) => {

@@ -27,8 +27,8 @@ pub(crate) struct Pane<'a> {
     pub(crate) state: &'a State,
     /// The session.
     pub(crate) session: &'a Session,
-    /// The prefix of the list beside it.
-    pub(crate) prefix: &'a str,
+    /// The list beside it.
+    pub(crate) list: &'a KeysRoute,
     /// The callback for the user's actions.
     pub(crate) dispatch: &'a Callback<Action>,
 }
@@ -37,7 +37,7 @@ impl Pane<'_> {
     /// Renders the pane.
     pub(crate) fn view(&self) -> Html {
         let state = self.state;
-        let list = Route::Keys(KeysRoute { keyspace: state.name.keyspace, key: None, prefix: self.prefix.into() });
+        let list = Route::Keys(KeysRoute { key: None, ..self.list.clone() });
         let draft = state.draft().filter(|_| !self.is_denied());
         let is_crdt = state.current.as_ref().is_some_and(|current| current.crdt_type().is_some());
         html! {<>
@@ -153,7 +153,7 @@ impl Pane<'_> {
                 <p class="callout warning key-elsewhere">
                     <b>{format!("{article} {kind} key of this name exists. ")}</b>
                     {format!("Creating the {own} key would not change it. ")}
-                    <a href={other.route(self.prefix).href()}>{format!("Open the {kind} key")}</a>
+                    <a href={other.route(self.list).href()}>{format!("Open the {kind} key")}</a>
                 </p>
             },
             Some(Err(reason)) => html! {

@@ -9,8 +9,8 @@ use crate::dashboard::keys::model::curl::Curl;
 use crate::dashboard::keys::model::snapshot::Snapshot;
 use crate::dashboard::keys::model::value::visible;
 use crate::dashboard::keys::requests::write::Change;
-use crate::dashboard::keys::state::State;
 use crate::dashboard::keys::state::action::Prompt;
+use crate::dashboard::keys::state::{State, unsaved};
 use crate::dashboard::session::Session;
 use crate::platform::browser::copy;
 
@@ -22,7 +22,13 @@ pub(crate) fn view(state: &State, session: &Session, on_close: Callback<bool>) -
         Prompt::Confirm(Change::Delete(base)) => (
             format!("Delete this {} key?", state.name.keyspace.name()),
             Some("Delete"),
-            html! { <>{name}{values(base, None)}<p>{"This cannot be undone."}</p></> },
+            html! {<>
+                {name}{values(base, None)}
+                <p>
+                    if unsaved::get(&state.name).is_some() { {"Your unsaved edit is discarded too. "} }
+                    {"This cannot be undone."}
+                </p>
+            </>},
         ),
         Prompt::Confirm(Change::Save(draft)) => (
             format!("Keep only sibling {}?", draft.source + 1),

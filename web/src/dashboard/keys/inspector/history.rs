@@ -12,10 +12,10 @@ use super::compare::{Compare, Side};
 use crate::dashboard::http::Error;
 use crate::dashboard::keys::model::value::Value;
 use crate::dashboard::keys::requests::read::{self, StrongRead};
-use crate::dashboard::keys::requests::task::Task;
 use crate::dashboard::keys::requests::watch::{Revision, watch};
 use crate::dashboard::live::is_hidden;
 use crate::dashboard::session::Session;
+use crate::dashboard::task::Task;
 
 /// The number of earlier revisions that are read at a time.
 const BATCH: usize = 8;

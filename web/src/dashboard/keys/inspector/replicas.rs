@@ -7,10 +7,10 @@ use yew::prelude::*;
 
 use crate::dashboard::grid::grid;
 use crate::dashboard::keys::model::clock::{now_ms, time_text};
-use crate::dashboard::keys::requests::task::Task;
 use crate::dashboard::poll::use_poll;
 use crate::dashboard::route::Route;
 use crate::dashboard::session::Session;
+use crate::dashboard::task::Task;
 use crate::model::node_status::Failures;
 use crate::text::format;
 

@@ -18,8 +18,9 @@ impl Name {
         Self { keyspace, key: self.key.clone() }
     }
 
-    /// Returns the page of this key, beside the list of a prefix.
-    pub(crate) fn route(&self, prefix: &str) -> Route {
-        Route::Keys(KeysRoute { keyspace: self.keyspace, key: Some(self.key.clone()), prefix: prefix.into() })
+    /// Returns the page of this key, beside a list. The other keyspace has other pages.
+    pub(crate) fn route(&self, list: &KeysRoute) -> Route {
+        let list = if list.keyspace == self.keyspace { list.clone() } else { list.first_page() };
+        Route::Keys(KeysRoute { keyspace: self.keyspace, key: Some(self.key.clone()), ..list })
     }
 }

@@ -2,6 +2,5 @@
 
 pub(super) mod change;
 pub(super) mod read;
-pub(super) mod task;
 pub(super) mod watch;
 pub(super) mod write;

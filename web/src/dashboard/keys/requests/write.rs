@@ -50,6 +50,8 @@ impl Change {
 pub(crate) struct Write {
     /// The change.
     pub(crate) change: Change,
+    /// The unsaved edit at the time of the request, which an applied change replaces.
+    pub(crate) edit: Option<Draft>,
     /// True once an attempt has had an unknown outcome.
     pub(crate) is_retry: bool,
     idempotency_key: String,
@@ -67,10 +69,22 @@ pub(crate) enum Outcome {
     Unknown(String),
 }
 
+impl Outcome {
+    /// Describes an outcome other than success, for a user who has left the key. `action` is a noun.
+    pub(crate) fn failure(&self, action: &str) -> Option<String> {
+        match self {
+            Self::Applied(_) => None,
+            Self::Conflict(_) => Some(format!("Your {action} failed: the key changed after you read it.")),
+            Self::Rejected(reason) => Some(format!("Your {action} failed: {reason}.")),
+            Self::Unknown(reason) => Some(format!("Outcome unknown. Your {action} may still take effect: {reason}.")),
+        }
+    }
+}
+
 impl Write {
     /// Gives a change a new idempotency key.
-    pub(crate) fn new(change: Change) -> Self {
-        Self { change, is_retry: false, idempotency_key: idempotency_key() }
+    pub(crate) fn new(change: Change, edit: Option<Draft>) -> Self {
+        Self { change, edit, is_retry: false, idempotency_key: idempotency_key() }
     }
 
     /// Makes one attempt. `is_strict` requires a read quorum of owners for the check.

@@ -193,7 +193,7 @@ impl State {
             return;
         };
         self.status = Some(if write.change.is_reflected_in(current) {
-            clear_saved(&self.name, &write.change);
+            clear_saved(&self.name, &write);
             self.is_comparing = false;
             let result = if current.versions.is_empty() { "no value" } else { "the value that you saved" };
             Status::Info(format!("The key now has {result}."))
@@ -203,13 +203,9 @@ impl State {
     }
 }
 
-/// Removes the unsaved edit once it has been written, unless the user has continued it.
-pub(super) fn clear_saved(name: &Name, change: &Change) {
-    let is_written = |edit: Draft| match change {
-        Change::Save(draft) => edit == *draft,
-        Change::Delete(_) => edit.deletes_key(),
-    };
-    if unsaved::get(name).is_some_and(is_written) {
+/// Removes the unsaved edit once it has been saved or its key deleted, unless the user has continued it.
+pub(super) fn clear_saved(name: &Name, write: &Write) {
+    if unsaved::get(name) == write.edit {
         unsaved::set(name, None);
     }
 }

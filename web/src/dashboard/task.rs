@@ -1,4 +1,4 @@
-//! A background task that is cancelled when its handle is dropped, so that a late response cannot reach the wrong key.
+//! A background task that is cancelled when its handle is dropped, so that a late response cannot reach the wrong view.
 
 use std::cell::RefCell;
 use std::future::poll_fn;
