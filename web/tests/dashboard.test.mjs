@@ -202,6 +202,7 @@ describe("the dashboard", () => {
           socket.send(JSON.stringify(message.server ? enlarge(message, 100) : { ...message, nodes: [], events: [] }));
         });
       });
+      await other.route(/merkle-tree/, (route) => route.fulfill({ json: { node_id: "node-1", trees: [] } }));
       await other.goto(`${nodes[0].address}/#/ring`);
       await shows(".inspector", /99\s*of 100 nodes alive/, other);
       await other.locator('.node[data-node="node-100"]').press("Enter");

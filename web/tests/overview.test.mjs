@@ -309,7 +309,7 @@ test("finishing an upgrade asks first", async () => {
 test("with 100 nodes, problems come first, and the table can be filtered and sorted, also on a phone", async () => {
   await rewrite((health) => {
     for (let number = 4; number <= 100; number++) health.nodes[`node-${number}`] = { ...health.nodes["node-1"], strong_keys: undefined };
-    health.nodes["node-77"] = { address: "127.0.0.1:1", status: "dead", lag: { hints_for_it: 0 }, error: "not queried" };
+    health.nodes["node-77"] = { address: "127.0.0.1:1", status: "dead", state: "dead", lag: { hints_for_it: 0 }, error: "not queried" };
     health.layout.owners = Object.keys(health.nodes).map((node_id) => ({ ...health.layout.owners[0], node_id }));
     Object.assign(health, { members: 100, answered: 99, affected: null });
   });

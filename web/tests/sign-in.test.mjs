@@ -1,17 +1,15 @@
 // The dashboard on two real nodes with TLS and tokens: signing in, what each token may do, revocation and failover.
 // The cases share the nodes and the page, and run in order.
 import assert from "node:assert/strict";
-import { execFileSync } from "node:child_process";
-import { mkdtemp, readFile, rm, writeFile } from "node:fs/promises";
-import { request } from "node:https";
+import { mkdtemp, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { buffer } from "node:stream/consumers";
 import { after, before, test } from "node:test";
 import { SignJWT, exportJWK, generateKeyPair } from "jose";
 import { serveCluster, until } from "./cluster.mjs";
 import { assertAccessible } from "./dashboard.mjs";
 import { launch, open } from "./harness.mjs";
+import { createCertificates } from "./tls.mjs";
 
 const TOKENS = {
   reader: "read reader-token-0123456789 name=grafana",
@@ -21,31 +19,13 @@ const TOKENS = {
 };
 const tokenOf = (user) => TOKENS[user].split(" ")[1];
 const urls = [];
-let directory, browser, cluster, page, problems, ca;
+let directory, browser, cluster, page, problems, fetchAsAdmin;
 
 const file = (name) => join(directory, name);
 const writeTokens = (lines) => writeFile(file("tokens"), `${lines.join("\n")}\n`);
 const shows = (selector, hasText) => page.locator(selector, { hasText }).first().waitFor();
 const go = (name) => page.getByRole("navigation", { name: "Pages" }).getByRole("link", { name }).click();
 const storage = () => page.evaluate(() => JSON.stringify([{ ...sessionStorage }, { ...localStorage }, document.cookie]));
-
-/** Like `fetch`, but trusts the test's CA and sends the admin token. */
-function fetchAsAdmin(url, { body, headers, ...options } = {}) {
-  const all = { ...options, ca, headers: { "content-type": "application/json", ...headers, authorization: `Bearer ${tokenOf("admin")}` } };
-  return new Promise((resolve, reject) => {
-    const respond = (response) => resolve(buffer(response).then((bytes) => new Response(bytes, { status: response.statusCode })));
-    request(url, all, respond).on("error", reject).end(body);
-  });
-}
-
-async function createCertificates() {
-  const openssl = (line) => execFileSync("openssl", line.split(" "), { cwd: directory, stdio: "pipe" });
-  const create = "req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 1";
-  const extensions = "-addext subjectAltName=IP:127.0.0.1,DNS:localhost -addext basicConstraints=CA:FALSE";
-  openssl(`${create} -subj /CN=ca -keyout ca.key -out ca.pem`);
-  openssl(`${create} -subj /CN=node -keyout node.key -out node.pem -CA ca.pem -CAkey ca.key ${extensions}`);
-  ca = await readFile(file("ca.pem"));
-}
 
 /** Replaces the key set with a new key, and returns a token that it has signed. */
 async function issue(alg) {
@@ -69,12 +49,12 @@ async function switchTo(user) {
 
 before(async () => {
   directory = await mkdtemp(join(tmpdir(), "quorate-sign-in-"));
-  await createCertificates();
+  const tls = createCertificates(directory, tokenOf("admin"));
+  fetchAsAdmin = tls.send;
   await writeTokens(Object.values(TOKENS));
-  const tls = ["--tls-cert", file("node.pem"), "--tls-key", file("node.key"), "--tls-ca", file("ca.pem")];
   await issue("ES256");
   const jwt = ["--jwt-keys-file", file("keys"), "--jwt-issuer", "id", "--jwt-audience", "quorate"];
-  const flags = [...tls, ...jwt, "--tokens-file", file("tokens"), "--replication-factor", "2"];
+  const flags = [...tls.flags, ...jwt, "--tokens-file", file("tokens"), "--replication-factor", "2"];
   cluster = await serveCluster(2, flags, { scheme: "https", send: fetchAsAdmin });
   browser = await launch();
   ({ page, problems } = await open(browser, { viewport: { width: 1366, height: 650 }, ignoreHTTPSErrors: true }));

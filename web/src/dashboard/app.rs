@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use gloo::events::EventListener;
 use gloo::timers::callback::{Interval, Timeout};
-use quorate_core::view::{LiveMessage, WatchView};
+use quorate_core::view::{LiveMessage, TreePairView, WatchView};
 use quorate_sim::player::Update;
 use yew::prelude::*;
 
@@ -57,14 +57,16 @@ pub enum Msg {
     SignIn(String),
     /// The user signed out.
     SignOut,
-    /// The node rejected the token of a request.
-    Unauthorized,
+    /// The node rejected the token of a request, or did not respond to it.
+    Doubt,
     /// Start recording, or stop and save the recording.
     Record,
     /// The user dismissed the remark.
     Dismiss,
     /// The result of a poll of the Raft group; `None` when polling ends.
     Raft(Option<Result<Group, String>>),
+    /// The result of a poll of two Merkle trees; `None` when polling ends.
+    Trees(Option<Box<TreePairView>>),
 }
 
 /// The callbacks for the pages. They are created once, so that they compare equal and cause no redraws.
@@ -74,6 +76,7 @@ struct Callbacks {
     record: Callback<()>,
     dismiss: Callback<()>,
     raft: Callback<Option<Result<Group, String>>>,
+    trees: Callback<Option<Box<TreePairView>>>,
     sign_in: Callback<String>,
     sign_out: Callback<()>,
 }
@@ -111,7 +114,7 @@ impl Component for Dashboard {
         let on_event = link.callback(|(attempt, event)| Msg::Connection(attempt, event));
         link.send_message(Msg::Navigated);
         Self {
-            connection: Connection::open(on_event, link.callback(|()| Msg::Unauthorized)),
+            connection: Connection::open(on_event, link.callback(|()| Msg::Doubt)),
             route: Route::current(),
             model: Rc::new(RefCell::new(Model::of_running_cluster())),
             cluster: Rc::new(RefCell::new(Cluster::new(zone_ms()))),
@@ -130,6 +133,7 @@ impl Component for Dashboard {
                 record: link.callback(|()| Msg::Record),
                 dismiss: link.callback(|()| Msg::Dismiss),
                 raft: link.callback(Msg::Raft),
+                trees: link.callback(Msg::Trees),
                 sign_in: link.callback(Msg::SignIn),
                 sign_out: link.callback(|()| Msg::SignOut),
             },
@@ -159,12 +163,16 @@ impl Component for Dashboard {
             Msg::Navigated => self.navigated(),
             Msg::SignIn(token) => self.connection.sign_in(token),
             Msg::SignOut => self.sign_out(),
-            Msg::Unauthorized => self.connection.recheck(),
+            Msg::Doubt => self.connection.recheck(),
             Msg::Record => self.record(),
             Msg::Dismiss => self.remark = None,
             Msg::Raft(result) => {
                 self.model.borrow_mut().no_strong_keys = result.clone().and_then(Result::err);
                 self.cluster.borrow_mut().strong = result.and_then(Result::ok).map(|group| group.view());
+                self.update_model(Vec::new());
+            }
+            Msg::Trees(trees) => {
+                self.cluster.borrow_mut().trees = trees.map(|trees| *trees);
                 self.update_model(Vec::new());
             }
             Msg::View(ViewMsg::Diagram(change)) => {
@@ -193,6 +201,7 @@ impl Component for Dashboard {
             is_recording: self.recording.is_some(),
             on_record: callbacks.record.clone(),
             on_raft: callbacks.raft.clone(),
+            on_trees: callbacks.trees.clone(),
             on_shortcut: callbacks.shortcut.clone(),
         };
         let banner = html! {
@@ -215,7 +224,7 @@ impl Component for Dashboard {
 impl Dashboard {
     /// Returns true if the header must change at once.
     fn handle_connection_event(&mut self, attempt: u32, event: connection::Event) -> bool {
-        let node = self.connection.node.clone();
+        let is_first = self.connection.node.is_none();
         let contact = self.connection.contact;
         let text = self.connection.handle(attempt, event);
         if text.is_none() {
@@ -224,15 +233,14 @@ impl Dashboard {
         if let Some(text) = &text {
             self.apply(text);
         }
-        match (node, &self.connection.node) {
-            (Some(before), Some(now)) if before != *now => {
-                self.remark = Some(format!("Lost contact with {before}, and switched to {now}."));
-            }
-            _ if self.connection.contact == Contact::Disconnected => self.remark = None,
-            (None, Some(_)) if self.connection.session.rights.is_limited() && self.route == Route::Overview => {
-                Route::Keys(KeysRoute::default()).replace();
-            }
-            _ => {}
+        if let Some((before, now)) = self.connection.take_switch() {
+            self.remark = Some(format!("Lost contact with {before}, and switched to {now}."));
+        } else if self.connection.contact.is_lost() {
+            self.remark = None;
+        }
+        let has_begun = is_first && self.connection.node.is_some();
+        if has_begun && self.connection.session.rights.is_limited() && self.route == Route::Overview {
+            Route::Keys(KeysRoute::default()).replace();
         }
         text.is_none() || contact != self.connection.contact
     }
@@ -255,7 +263,7 @@ impl Dashboard {
         // A recording needs a full snapshot from each new stream.
         self.connection.resume_after = if self.recording.is_some() { None } else { cluster.last };
         if let Some(server) = &cluster.server {
-            self.connection.learn(cluster.nodes());
+            self.connection.learn(&server.node, cluster.nodes());
             self.model.borrow_mut().setting.replication = server.replication;
         }
         drop(cluster);
@@ -410,10 +418,9 @@ impl Dashboard {
     fn redraw(&mut self) -> bool {
         let model = self.model.borrow();
         let cluster = self.cluster.borrow();
-        let slice = merkle::wanted(&model).filter(|_| self.shows_drawing()).map(|pair| pair.slice);
         let chosen = model.key_to_watch().into_iter();
         let keys = chosen.chain(cluster.conflicts.keys().cloned()).take(KEYS_MAX).collect();
-        self.connection.watch(WatchView { keys, slice });
+        self.connection.watch(WatchView { keys, slice: None });
         self.refresh = None;
         self.drawn_at_ms = now_ms();
         self.revision += 1;

@@ -1,11 +1,13 @@
 //! The pages Ring, Raft and Trace: the playground's drawings of the real cluster, with the inspector beside them.
 
 use quorate_core::id::Key;
+use quorate_core::view::TreePairView;
 use web_sys::HtmlInputElement;
 use yew::prelude::*;
 
 use super::header::page_name;
 use super::live::Live;
+use super::merkle_trees::MerkleTrees;
 use super::raft_status::Group;
 use super::raft_table::RaftMembers;
 use super::route::{Keyspace, Route, TraceView};
@@ -20,6 +22,7 @@ use crate::model::{Model, Selection, StageView};
 use crate::platform::browser::media_matches;
 use crate::views::common::msg::{Dispatch, ViewMsg};
 use crate::views::common::props::StageProps;
+use crate::views::merkle;
 use crate::views::spacetime::pane::LanesPane;
 
 /// The views of all three pages, with their labels.
@@ -48,6 +51,8 @@ pub(crate) struct Controls {
     pub(crate) on_record: Callback<()>,
     /// Receives the result of each poll of the Raft group, and `None` when polling ends.
     pub(crate) on_raft: Callback<Option<Result<Group, String>>>,
+    /// Receives the result of each poll of the Merkle trees, and `None` when polling ends.
+    pub(crate) on_trees: Callback<Option<Box<TreePairView>>>,
     /// Receives the shortcut of a button.
     pub(crate) on_shortcut: Callback<Shortcut>,
 }
@@ -90,6 +95,9 @@ pub(crate) fn DrawingsPage(props: &Props) -> Html {
                 <div class="stage-view" id="stage-view">{drawing(props)}</div>
                 if *route == Route::Stage(StageView::Raft) {
                     <RaftMembers session={props.session.clone()} live={live.clone()} on_poll={&controls.on_raft} />
+                }
+                if let Some(pair) = merkle::wanted(&model).filter(|_| *route == Route::Stage(StageView::Merkle)) {
+                    <MerkleTrees session={props.session.clone()} {pair} on_poll={&controls.on_trees} />
                 }
                 if page_name(route) == "Trace" && *route != Route::Trace(TraceView::Clocks) {
                     <p class="sampling">

@@ -52,7 +52,7 @@ impl Link {
         Ok(Self { socket, _on_message: on_message, _on_end: on_end })
     }
 
-    /// Subscribes to keys and a slice, in addition to the default stream.
+    /// Subscribes to keys, in addition to the default stream.
     pub(crate) fn watch(&self, wanted: &WatchView) {
         let text = serde_json::to_string(wanted).expect("all map keys are strings");
         // Ignore the error: a connection that is no longer open reports its close anyway.

@@ -88,6 +88,7 @@ fn verdict(props: &Props, health: &Health) -> Option<Verdict> {
     match props.live.contact {
         _ if props.prompt.is_some() => None,
         Contact::Connecting => Some(Verdict { level: Level::Unknown, label: "Connecting".into() }),
+        Contact::Stranded => Some(Verdict { level: Level::Unknown, label: "Unknown".into() }),
         Contact::Disconnected => Some(Verdict { level: Level::Critical, label: "No contact".into() }),
         _ if props.session.rights.is_limited() => None,
         Contact::Connected | Contact::Polling => Some(health.verdict()),

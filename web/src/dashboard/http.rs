@@ -2,13 +2,14 @@
 
 use std::rc::Rc;
 
+use gloo::events::EventListener;
 use gloo::timers::callback::Timeout;
 use js_sys::{Reflect, Uint8Array};
 use quorate_api::{ErrorBody, ErrorResponse};
 use serde::{Deserialize, Serialize};
 use wasm_bindgen::prelude::*;
 use wasm_bindgen_futures::JsFuture;
-use web_sys::{AbortController, Headers, ReadableStreamDefaultReader, RequestInit};
+use web_sys::{AbortController, AbortSignal, Headers, ReadableStreamDefaultReader, RequestInit};
 
 /// The content type of JSON.
 pub(crate) const JSON: &str = "application/json";
@@ -24,11 +25,12 @@ pub(crate) struct Request {
     headers: Vec<(&'static str, String)>,
     body: Option<Vec<u8>>,
     timeout_ms: u32,
+    is_opaque: bool,
 }
 
 impl Request {
     fn new(method: &'static str, path: String) -> Self {
-        Self { method, path, headers: Vec::new(), body: None, timeout_ms: TIMEOUT_MS }
+        Self { method, path, headers: Vec::new(), body: None, timeout_ms: TIMEOUT_MS, is_opaque: false }
     }
 
     /// Creates a GET request. The path includes the query.
@@ -64,6 +66,12 @@ impl Request {
         self
     }
 
+    /// Asks only whether there is a response. It then needs no permission by CORS, and has status 0 and no content.
+    pub(crate) const fn opaque(mut self) -> Self {
+        self.is_opaque = true;
+        self
+    }
+
     fn init(&self, abort: &AbortController) -> Result<RequestInit, JsValue> {
         let init = RequestInit::new();
         let headers = Headers::new()?;
@@ -73,6 +81,9 @@ impl Request {
         init.set_method(self.method);
         init.set_headers(&headers);
         init.set_signal(Some(&abort.signal()));
+        if self.is_opaque {
+            Reflect::set(&init, &"mode".into(), &"no-cors".into())?;
+        }
         if let Some(body) = &self.body {
             init.set_body(&Uint8Array::from(body.as_slice()));
         }
@@ -202,19 +213,32 @@ pub(super) struct Exchange {
     abort: AbortController,
     base: String,
     _timeout: Timeout,
+    _on_failover: Option<EventListener>,
 }
 
 impl Exchange {
-    /// Sends a request to the node at `base`, and waits for the response headers.
-    pub(super) async fn start(base: &str, request: &Request) -> Result<Self, Error> {
+    /// Sends a request to the node at `base`, and waits for the response headers. `failover` ends the wait like a
+    /// timeout.
+    pub(super) async fn start(base: &str, request: &Request, failover: Option<AbortSignal>) -> Result<Self, Error> {
         let invalid = |_| Error::Invalid("a request header contains characters that HTTP does not allow".into());
         let abort = AbortController::new().map_err(invalid)?;
         let init = request.init(&abort).map_err(invalid)?;
         let timed = abort.clone();
         let timeout = Timeout::new(request.timeout_ms, move || timed.abort());
+        if failover.as_ref().is_some_and(AbortSignal::aborted) {
+            abort.abort();
+        }
+        let abandoned = abort.clone();
+        let on_failover = failover.map(|signal| EventListener::once(&signal, "abort", move |_| abandoned.abort()));
         let fetch = gloo::utils::window().fetch_with_str_and_init(&format!("{base}{}", request.path), &init);
         let response = JsFuture::from(fetch).await.map_err(|_| no_response(base, &abort))?;
-        Ok(Self { response: response.unchecked_into(), abort, base: base.to_owned(), _timeout: timeout })
+        Ok(Self {
+            response: response.unchecked_into(),
+            abort,
+            base: base.to_owned(),
+            _timeout: timeout,
+            _on_failover: on_failover,
+        })
     }
 
     pub(super) fn status(&self) -> u16 {

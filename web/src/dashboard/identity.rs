@@ -3,7 +3,8 @@
 
 use quorate_api::CLUSTER;
 
-use super::http::{Error, Request};
+use super::failover::Obstacle;
+use super::http::Request;
 use super::session::Session;
 
 /// The timeout of a probe, in milliseconds.
@@ -13,19 +14,24 @@ const MISDIRECTED: u16 = 421;
 
 /// Verifies the node of a session. The page's own node may set the cluster, or report that it has joined another.
 /// Returns the ID for requests to name, which is `None` until the node has a cluster.
-pub(super) async fn verify(session: &Session, pinned: Option<String>, is_own: bool) -> Result<Option<String>, Error> {
+pub(super) async fn verify(
+    session: &Session,
+    pinned: Option<String>,
+    is_own: bool,
+) -> Result<Option<String>, Obstacle> {
     let anonymous = Session { token: String::new(), cluster: None, ..session.clone() };
     let probe = Request::get("/health").timeout_ms(TIMEOUT_MS);
     if is_own {
-        let response = Session { cluster: pinned, ..anonymous }.send(probe).await?;
-        if response.status != MISDIRECTED {
-            return Ok(response.header(CLUSTER));
-        }
-    } else {
-        let response = anonymous.send(probe).await?;
-        if pinned.is_some() && response.header(CLUSTER) == pinned {
-            return Ok(pinned);
-        }
+        return match (Session { cluster: pinned, ..anonymous }).send(probe).await {
+            Ok(response) if response.status != MISDIRECTED => Ok(response.header(CLUSTER)),
+            _ => Err(Obstacle::Silence),
+        };
     }
-    Err(Error::NoResponse(format!("{} is not a node of this cluster", session.base)))
+    // A browser reports a rejected origin like a node that is down, unless the page does not ask to read the response.
+    anonymous.send(probe.clone().opaque()).await.map_err(|_| Obstacle::Silence)?;
+    match anonymous.send(probe).await {
+        Ok(response) if pinned.is_some() && response.header(CLUSTER) == pinned => Ok(pinned),
+        Ok(_) => Err(Obstacle::Silence),
+        Err(_) => Err(Obstacle::Origin),
+    }
 }

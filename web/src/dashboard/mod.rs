@@ -17,6 +17,7 @@ mod identity;
 pub(crate) mod keys;
 mod late_failures;
 pub(crate) mod live;
+mod merkle_trees;
 pub(crate) mod nodes;
 pub(crate) mod notice;
 pub(crate) mod overview;

@@ -2,6 +2,7 @@
 
 use quorate_api::{CLUSTER, encoded};
 use serde::de::DeserializeOwned;
+use web_sys::AbortController;
 use yew::Callback;
 
 use super::http::{Chunks, Error, Exchange, Request, Response};
@@ -23,18 +24,13 @@ pub(crate) struct Session {
     pub(super) cluster: Option<String>,
     /// True while the sign-in is shown. The pages behind it send nothing.
     pub(super) is_suspended: bool,
-    /// Called when the node rejects the token.
-    pub(super) on_unauthorized: Callback<()>,
+    /// Aborted once another node has taken over, so that nothing waits for a node that hangs.
+    pub(super) failover: Option<AbortController>,
+    /// Called when the node rejects the token, or does not respond.
+    pub(super) on_doubt: Callback<()>,
 }
 
 impl Session {
-    /// Returns the same session on the node at `host:port`, which the browser may be unable to reach.
-    #[must_use]
-    pub(crate) fn at(&self, address: &str) -> Self {
-        let scheme = self.base.split_once("://").map_or("http", |(scheme, _)| scheme);
-        Self { base: format!("{scheme}://{address}"), on_unauthorized: Callback::noop(), ..self.clone() }
-    }
-
     /// Gets and parses a JSON resource.
     ///
     /// # Errors
@@ -91,10 +87,11 @@ impl Session {
         if let Some(cluster) = &self.cluster {
             request = request.header(CLUSTER, cluster.as_str());
         }
-        let exchange = Exchange::start(&self.base, &request).await?;
-        if exchange.status() == UNAUTHORIZED {
-            self.on_unauthorized.emit(());
+        let result = Exchange::start(&self.base, &request, self.failover.as_ref().map(AbortController::signal)).await;
+        let is_unauthorized = result.as_ref().is_ok_and(|exchange| exchange.status() == UNAUTHORIZED);
+        if is_unauthorized || matches!(result, Err(Error::NoResponse(_))) {
+            self.on_doubt.emit(());
         }
-        Ok(exchange)
+        result
     }
 }

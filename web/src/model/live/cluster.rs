@@ -34,6 +34,8 @@ pub(crate) struct Cluster {
     pub(crate) conflicts: BTreeMap<Key, u32>,
     /// The Raft group for strong keys, as of the last poll.
     pub(crate) strong: Option<StrongView>,
+    /// Two Merkle trees, as of the last poll.
+    pub(crate) trees: Option<TreePairView>,
     /// The stream id and sequence number of the last message received.
     pub(crate) last: Option<(u32, u64)>,
     /// The local time zone's offset from UTC, in milliseconds.
@@ -173,7 +175,7 @@ impl Cluster {
             },
             key: key.and_then(|key| self.reported_key(key)),
             key_on_disk: None,
-            trees: trees.map(|pair| self.trees(pair)),
+            trees: trees.map(|pair| self.reported_trees(pair)),
             events,
             distribution: quorate_sim::Distribution::default(),
             events_skipped: std::mem::take(&mut self.skipped),
@@ -211,12 +213,13 @@ impl Cluster {
         view.primaries.iter().all(|owner| !self.is_reporting(owner) || self.has_reported(owner, key)).then_some(view)
     }
 
-    fn trees(&self, pair: &TreePair) -> TreePairView {
-        let tree = |node: &NodeId| -> Option<MerkleView> {
-            let trees = self.reports.get(node)?.trees.as_ref()?;
-            trees.iter().find(|tree| tree.slice == pair.slice).cloned()
+    /// Returns the polled trees, except that of a node which has fallen silent since.
+    fn reported_trees(&self, pair: &TreePair) -> TreePairView {
+        let polled = self.trees.as_ref().filter(|polled| polled.pair == *pair);
+        let tree = |side: usize| -> Option<MerkleView> {
+            polled.filter(|_| self.is_reporting(&pair.nodes[side]))?.trees[side].clone()
         };
-        TreePairView { pair: pair.clone(), trees: pair.nodes.each_ref().map(tree), bytes: None, comparison: None }
+        TreePairView { pair: pair.clone(), trees: [0, 1].map(tree), bytes: None, comparison: None }
     }
 }
 
@@ -279,6 +282,22 @@ mod tests {
         let frame = known.frame(vec![], Some(&name), None);
         assert_eq!(frame.key.map(|key| key.replicas.len()), Some(1), "what a dead node holds is unknown");
         assert!(frame.view.nodes[2].members.is_empty(), "and so is its view of the others");
+    }
+
+    #[test]
+    fn the_tree_of_a_silent_node_is_unknown() {
+        let mut known = Cluster::new(0);
+        known.apply(hello());
+        let pair = TreePair { slice: 0, nodes: [node("A"), node("C")] };
+        let tree = Some(MerkleView { slice: 0, whole: true, nodes: Vec::new() });
+        let trees = [tree.clone(), tree.clone()];
+        known.trees = Some(TreePairView { pair: pair.clone(), trees, bytes: None, comparison: None });
+        let mut dead = cluster(3).view.nodes.remove(2);
+        dead.process = ProcessState::Crashed;
+        let report = ReportView { view: Some(dead), ..ReportView::new(node("C"), Time::from_ms(13)) };
+        known.apply(LiveMessage { nodes: vec![report], ..update(4, vec![]) });
+        assert_eq!(known.reported_trees(&pair).trees, [tree, None]);
+        assert_eq!(known.reported_trees(&TreePair { slice: 1, ..pair }).trees, [None, None]);
     }
 
     #[test]

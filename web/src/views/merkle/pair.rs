@@ -56,7 +56,7 @@ fn best_pair(model: &Model, slice: u8, replicas: &[NodeId], key: Option<&KeyView
     let best = pairs.min_by_key(|pair| {
         (
             !pair.iter().any(|node| model.focus.nodes.contains(node)),
-            !pair.iter().all(|node| model.runs(node)),
+            !pair.iter().all(|node| model.reports(node)),
             held(pair[0]) == held(pair[1]),
             shown.is_none_or(|shown| !pair.iter().all(|node| shown.nodes.contains(node))),
         )

@@ -1,9 +1,10 @@
 //! States the comparison of two Merkle trees in words, and as facts for demos.
 
-use quorate_core::view::{ExchangeStage, ExchangeTraffic, ProcessState};
+use quorate_core::view::{ExchangeStage, ExchangeTraffic};
 
 use super::descent::{Descent, values, verdict};
 use crate::model::Model;
+use crate::model::node_status::is_reporting;
 use crate::text::format;
 use crate::views::common::drawing::Facts;
 
@@ -53,7 +54,7 @@ pub(super) fn amount(bytes: u64) -> String {
 pub(super) fn note(model: &Model, descent: &Descent<'_>) -> Option<String> {
     let [one, other] = descent.nodes();
     for (node, tree) in descent.nodes().iter().zip(&descent.view.trees) {
-        let is_down = model.node(node).is_some_and(|seen| seen.process != ProcessState::Running);
+        let is_down = model.node(node).is_some_and(|seen| !is_reporting(seen));
         match tree {
             None if is_down => return Some(format!("{node} is {}.", model.absence(node))),
             None => return Some(format!("No tree from {node} yet.")),
@@ -61,13 +62,11 @@ pub(super) fn note(model: &Model, descent: &Descent<'_>) -> Option<String> {
             Some(_) => {}
         }
     }
-    let (root, ring) = (descent.root()?, &model.view.ring);
+    let root = descent.root()?;
     if one == other {
         Some("Choose two different nodes.".into())
     } else if root.keys == [0, 0] {
         Some("No shared keys here. Write or select a key.".into())
-    } else if root.differs && descent.view.comparison.is_none() && ring.owners.len() > usize::from(ring.n) {
-        Some("Includes keys that only one of them owns.".into())
     } else {
         None
     }

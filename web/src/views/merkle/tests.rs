@@ -165,7 +165,7 @@ fn a_real_cluster_shows_what_its_nodes_report() {
     let empty = || reported_tree(std::iter::empty(), 3);
     for (trees, state, rows) in [
         ([full(5_000, 3), full(5_000, 3)], "agree on 4096000 keys.", 4),
-        ([full(5_000, 3), full(300, 3)], "differ. Includes keys that only one", 4),
+        ([full(5_000, 3), full(300, 3)], "differ.", 4),
         ([full(5_000, 3), full(300, 2)], "differ.", 3),
         ([empty(), full(300, 3)], "differ.", 4),
         ([empty(), empty()], "agree on 0 keys. No shared keys", 1),

@@ -25,7 +25,7 @@ pub(super) enum Freshness {
     Differs,
     /// It has nothing, and the key has no value.
     Empty,
-    /// A real node that is down reports nothing.
+    /// A real node that does not report it.
     Unknown,
 }
 
@@ -81,7 +81,7 @@ impl<'a> Holdings<'a> {
         let mut rows: Vec<(&NodeId, Option<&NodeId>, &[VersionView])> = match on_disk {
             Some(disks) => disks.rows.iter().map(|row| (&row.node, row.hint_for.as_ref(), &row.versions[..])).collect(),
             None => {
-                let reported = key.replicas.iter().filter(|replica| model.runs(&replica.node));
+                let reported = key.replicas.iter().filter(|replica| model.reports(&replica.node));
                 reported.map(|replica| (&replica.node, None, &replica.versions[..])).collect()
             }
         };
@@ -91,7 +91,7 @@ impl<'a> Holdings<'a> {
         let holding = |(node, hint_for, versions): (&'a NodeId, Option<&'a NodeId>, &'a [VersionView])| {
             let freshness = match compare(versions, newest) {
                 exact if on_disk.is_some() => exact,
-                _ if !model.runs(node) => Freshness::Unknown,
+                _ if !model.reports(node) => Freshness::Unknown,
                 Freshness::Stale => Freshness::Differs,
                 other => other,
             };

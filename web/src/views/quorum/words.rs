@@ -41,7 +41,7 @@ pub(super) fn freshness(model: &Model, scene: &Scene<'_>) -> [String; 2] {
     let lacks_replicas = holdings.replicas.iter().any(|held| model.failure(held.node).is_some());
     let short = format!("{fresh} of {replicas} {}", if lacks_replicas { "with the newest seen" } else { "up to date" });
     let (down, hints) =
-        (holdings.replicas.iter().filter(|held| !model.runs(held.node)).count(), holdings.hints().count());
+        (holdings.replicas.iter().filter(|held| !model.reports(held.node)).count(), holdings.hints().count());
     let state = if model.is_real { "unknown" } else { "down" };
     let down = if down > 0 { format!(", {down} of the {} {state}", holdings.replicas.len()) } else { String::new() };
     let hints = if hints > 0 { format!(", {}", format::count(hints, "hint")) } else { String::new() };
