@@ -356,7 +356,7 @@ pub struct TreePair {
     pub nodes: [NodeId; 2],
 }
 
-/// The trees of one slice at two nodes.
+/// The trees of one slice at two nodes, over the arcs that both own.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TreePairView {
     /// The selection.
@@ -365,8 +365,7 @@ pub struct TreePairView {
     pub trees: [Option<MerkleView>; 2],
     /// Bytes that the two have exchanged for anti-entropy, repair and transfers; `None` if they are not counted.
     pub bytes: Option<u64>,
-    /// The keys and the anti-entropy behind the trees, which then cover only the arcs that both nodes own. `None` in a
-    /// real cluster, whose trees cover all keys of the slice.
+    /// The keys and the anti-entropy behind the trees; `None` in a real cluster.
     #[serde(default)]
     pub comparison: Option<ComparisonView>,
 }
