@@ -161,7 +161,8 @@ impl<S: Storage> Node<S> {
         if self.membership.peers().next().is_none() {
             return self.joining.polls.silent().cloned().collect();
         }
-        if self.local_store.is_confirmed() {
+        // A rejection is a response, and names its own cause.
+        if self.local_store.is_confirmed() || self.joining.last_rejection().is_some() {
             return Vec::new();
         }
         let owners = self.membership.peers().filter(|member| self.layouts.newest().is_owner(&member.node));

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use quorate_core::id::Address;
+use quorate_core::id::{Address, NodeId};
 use quorate_core::node::Node;
 use quorate_storage::Store;
 
@@ -50,9 +50,13 @@ impl Faults {
     /// Collects the faults that have lasted for `age_min`.
     async fn of(runtime: &Runtime, age_min: Duration) -> Result<Self, NoResponse> {
         let of_node = |node: &Node<Store>| {
-            (node.awaited_addresses(), node.membership().me().address.clone(), !node.is_established())
+            let members = node.membership();
+            let is_alone = members.members().nth(1).is_none();
+            (node.awaited_addresses(), members.me().address.clone(), is_alone, !node.is_established())
         };
-        let (awaited, advertised, is_empty_node) = runtime.node(of_node).await?;
+        let (awaited, advertised, is_alone, is_empty_node) = runtime.node(of_node).await?;
+        // A seed may ignore polls. An owner always responds, and may keep idle connections to this node's old address.
+        let has_connected_back = |peer: &NodeId| is_alone && runtime.is_connected(peer);
         let mut faults = Self { advertised, is_empty_node, one_way: Vec::new(), unreachable: BTreeMap::new() };
         for address in awaited {
             let dial = runtime.last_dial(&address).filter(|dial| dial.since.elapsed() >= age_min);
@@ -60,7 +64,7 @@ impl Faults {
             match outcome {
                 DialOutcome::Failed(error) => faults.unreachable.entry(error).or_default().push(address),
                 DialOutcome::Connected(peer)
-                    if since.elapsed() >= CONNECTS_BACK_WITHIN && !runtime.is_connected(&peer) =>
+                    if since.elapsed() >= CONNECTS_BACK_WITHIN && !has_connected_back(&peer) =>
                 {
                     faults.one_way.push(address);
                 }

@@ -214,6 +214,17 @@ fn a_node_with_a_wrong_advertised_address_reports_that_its_seed_cannot_connect_b
 }
 
 #[test]
+fn a_member_that_restarts_with_a_wrong_advertised_address_reports_that_too() {
+    let mut cluster = Cluster::settled(2);
+    let node = &mut cluster.nodes[1];
+    node.terminate();
+    node.add_flags(&["--advertise", &format!("127.0.0.1:{}", free_port())]);
+    node.start(&[]);
+    let reached = cluster.nodes[0].address();
+    assert_join_fails(&cluster.nodes[1], &format!("it has reached {reached}, but no connection came back"));
+}
+
+#[test]
 fn an_incompatible_node_is_rejected_with_the_reason() {
     let cluster = Cluster::start(1, &[]);
     let root = tempfile::tempdir().expect("a directory");
