@@ -7,6 +7,7 @@ use quorate_core::cluster_version::ClusterVersion;
 use quorate_core::config::{ClusterConfig, Config, Replication, Strategies, Strategy};
 use quorate_core::id::{Address, Token};
 use quorate_core::node::{Input, JoinError, Node, Output, Start, StartError};
+use quorate_core::raft::RaftSettings;
 use quorate_core::rng::Rng;
 use quorate_core::storage::MemoryStore;
 
@@ -203,4 +204,23 @@ fn a_new_members_version_is_tracked_after_many_non_members_connected() {
     nodes.run(SECONDS(2));
     assert_eq!(nodes.clusters(), [["a", "b"]]);
     assert_eq!(nodes.nodes["a"].unable(ClusterVersion::NEWEST), []);
+}
+
+/// No Raft runs here, so no group opens.
+#[test]
+fn a_new_raft_group_outlasts_two_elections_under_any_node_s_timeout() {
+    let lifetimes = |election_timeout| {
+        let mut nodes = Nodes::started(&[("a", &[])]);
+        let settings = RaftSettings { election_timeout, ..RaftSettings::default() };
+        nodes.nodes.get_mut("a").expect("it runs").note_raft_settings(&settings);
+        let mut groups = Vec::new();
+        for _ in 0..200 {
+            nodes.run(SECONDS(1));
+            groups.push(nodes.nodes["a"].rings().layout().group().map(|group| group.id));
+        }
+        groups.chunk_by(PartialEq::eq).map(<[_]>::len).collect::<Vec<_>>()
+    };
+    let (longest, usual) = (lifetimes(SECONDS(10)), lifetimes(RaftSettings::default().election_timeout));
+    assert!(longest.len() > 1 && longest[0] > 40, "{longest:?}");
+    assert!(usual[0] < 15 && usual.iter().any(|seconds| *seconds > 40), "{usual:?}");
 }
