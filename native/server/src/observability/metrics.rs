@@ -215,7 +215,6 @@ impl Metrics {
         );
         let usual_strong =
             ["get", "transaction"].map(|kind| (kind, CachedSeries::of(kind, &strong_requests, &strong_durations)));
-        let siblings = HistogramOpts::new("quorate_siblings", "Number of siblings (concurrent values) per key read.");
         let metrics = Self {
             responses: names.counters(
                 "http_responses_total",
@@ -228,7 +227,7 @@ impl Metrics {
             durations,
             corrupt_reads,
             usual,
-            siblings: names.add(Histogram::with_opts(siblings.buckets(SIBLINGS.to_vec())).expect("a good name")),
+            siblings: Self::add_siblings(&names),
             hints: names.counters(
                 "hints_total",
                 "Hinted handoff: hints that this node has stored, delivered, or refused because it held too many.",
@@ -262,6 +261,11 @@ impl Metrics {
         };
         metrics.initialise_at_zero();
         metrics
+    }
+
+    fn add_siblings(names: &Registrar) -> Histogram {
+        let siblings = HistogramOpts::new("quorate_siblings", "Number of siblings (concurrent values) per key read.");
+        names.add(Histogram::with_opts(siblings.buckets(SIBLINGS.to_vec())).expect("a good name"))
     }
 
     fn add_build_info(commit: &str, names: &Registrar) {

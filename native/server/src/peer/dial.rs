@@ -1,5 +1,6 @@
 //! Opens a connection to a peer: TCP, TLS, the HTTP upgrade and the handshake.
 
+use std::error::Error as _;
 use std::io;
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -14,6 +15,7 @@ use hyper::upgrade::Upgraded;
 use hyper::{Request, Response, StatusCode};
 use hyper_util::rt::TokioIo;
 use quorate_core::id::{Address, ClusterId, NodeId};
+use rustls::AlertDescription;
 use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt as _};
 use tokio::net::{TcpStream, lookup_host};
 use tokio::time::{Instant, sleep, timeout};
@@ -43,14 +45,16 @@ const HANDSHAKE_TIMEOUT_MAX: Duration = Duration::from_secs(8);
 pub(super) enum ConnectError {
     #[error("cannot connect: {0}")]
     Io(#[from] io::Error),
-    #[error("TLS handshake failed, the peer may not belong to this cluster: {0}")]
+    #[error("the TLS handshake failed: {0}")]
     Tls(io::Error),
+    #[error("the peer rejects this node's certificate ({0:?}): check --tls-cert here, and --tls-ca there")]
+    CertificateRejected(AlertDescription),
     #[error("no TCP connection within {} s", CONNECT_TIMEOUT.as_secs())]
     Unreachable,
     #[error("the peer accepts connections, but does not complete the handshake")]
     Unresponsive,
     #[error("the peer is not a quorate node: {0}")]
-    NotHttp(#[from] hyper::Error),
+    NotHttp(hyper::Error),
     #[error("the peer is not a quorate node: status {0} instead of an upgrade")]
     NotUpgraded(StatusCode),
     #[error("{0}")]
@@ -63,6 +67,17 @@ pub(super) enum ConnectError {
     Refused { node: NodeId, reason: String },
     #[error("{node} is incompatible: {reason}")]
     TooOld { node: NodeId, reason: String },
+}
+
+impl From<hyper::Error> for ConnectError {
+    /// In TLS 1.3 a client learns only from its first read that its certificate was rejected.
+    fn from(error: hyper::Error) -> Self {
+        let cause = error.source().and_then(|cause| cause.downcast_ref::<io::Error>()?.get_ref()?.downcast_ref());
+        match cause {
+            Some(rustls::Error::AlertReceived(alert)) => Self::CertificateRejected(*alert),
+            _ => Self::NotHttp(error),
+        }
+    }
 }
 
 /// An open connection, and the peer at its other end.
@@ -110,8 +125,10 @@ impl<R: Receive> Dialer<R> {
             Err(error) => DialOutcome::Failed(error.to_string()),
         });
         match result {
-            // The address belongs to another service, or one of the nodes is misconfigured.
-            Err(error @ (ConnectError::Tls(_) | ConnectError::NotUpgraded(_))) if is_new => {
+            // The address belongs to another service, or a node is misconfigured. The other lanes would repeat it.
+            Err(
+                error @ (ConnectError::Tls(_) | ConnectError::CertificateRejected(_) | ConnectError::NotUpgraded(_)),
+            ) if is_new && self.lane == Lane::Membership => {
                 tracing::warn!("{}: {error}", self.address);
             }
             Err(error) if is_new => tracing::debug!("{} ({:?}): {error}", self.address, self.lane),

@@ -18,17 +18,6 @@ pub(crate) enum DialOutcome {
     Failed(String),
 }
 
-impl DialOutcome {
-    /// Compares errors without their numbers, because that of an expired certificate contains the current time.
-    fn repeats(&self, earlier: &Self) -> bool {
-        let without_numbers = |error: &str| error.replace(|character: char| character.is_ascii_digit(), "");
-        match (self, earlier) {
-            (Self::Failed(error), Self::Failed(earlier)) => without_numbers(error) == without_numbers(earlier),
-            _ => self == earlier,
-        }
-    }
-}
-
 /// A series of attempts with the same result.
 #[derive(Clone, Debug)]
 pub(crate) struct Dial {
@@ -49,22 +38,10 @@ impl LastDial {
     /// Records an attempt. Returns true if its result differs from the previous one.
     pub(super) fn record(&self, outcome: DialOutcome) -> bool {
         let mut last = locked(&self.0);
-        let is_new = last.as_ref().is_none_or(|last| !outcome.repeats(&last.outcome));
+        let is_new = last.as_ref().is_none_or(|last| outcome != last.outcome);
         if is_new {
             *last = Some(Dial { outcome, since: Instant::now() });
         }
         is_new
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn an_error_that_differs_only_in_its_time_is_not_new() {
-        let last = LastDial::default();
-        let errors = ["expired 9 seconds ago", "expired 10 seconds ago", "unknown issuer"];
-        assert_eq!(errors.map(|error| last.record(DialOutcome::Failed(error.into()))), [true, false, true]);
     }
 }

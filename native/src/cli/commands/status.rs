@@ -126,6 +126,9 @@ fn members_text(cluster: &ClusterSummary, health: Option<&ClusterHealthResponse>
     for state in health.nodes.values().map(MemberHealth::known_state) {
         *counts.entry(if state.has_failed() { state } else { NodeState::Alive }).or_default() += 1;
     }
+    if !counts.keys().any(|state| state.is_down()) {
+        counts.insert(NodeState::Dead, 0);
+    }
     counts.iter().rev().map(|(state, count)| format!("{count} {}", state.label())).collect::<Vec<_>>().join(", ")
 }
 

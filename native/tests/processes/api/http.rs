@@ -312,7 +312,11 @@ fn status_routes_have_the_documented_format() {
     assert_eq!(String::from_utf8_lossy(&version), format!("quorate {} ({commit})\n", env!("CARGO_PKG_VERSION")));
     assert_eq!(status["cluster"]["id"].as_str().map(str::len), Some(32));
     assert_eq!((&status["cluster"]["size"], &status["cluster"]["alive"]), (&json!(1), &json!(1)));
-    assert_eq!(status["replication"], json!({ "n": 3, "r": 2, "w": 2, "quorum_available": true }));
+    let in_effect = json!({ "n": 1, "r": 1, "w": 1 });
+    assert_eq!(
+        status["replication"],
+        json!({ "n": 3, "r": 2, "w": 2, "quorum_available": true, "in_effect": in_effect })
+    );
     assert_eq!((&status["storage"]["keys"], &status["storage"]["engine"]), (&json!(1), &json!("lsm")));
     assert_eq!(status["ring"]["virtual_nodes"], 150);
     assert_eq!(node.get("/status").json()["node_id"], "node");

@@ -164,6 +164,18 @@ fn peers_and_clients_name_an_expired_certificate_in_a_text_that_does_not_change(
 }
 
 #[test]
+fn a_node_whose_certificate_its_seed_rejects_says_so() {
+    let files = Files::new([LONG; 3]);
+    let seed = files.start("seed", &[]);
+    // This node trusts the seed, but has a certificate from a CA that the seed does not know.
+    let stranger = Files::new([LONG; 3]);
+    let both = [&files, &stranger].map(|files| fs::read(files.path("ca")).expect("reads")).concat();
+    fs::write(stranger.path("ca"), both).expect("writes");
+    let joiner = stranger.start("joiner", &[seed.address()]);
+    wait_until("it names the cause", || stranger.get(&joiner, "/ready").contains("rejects this node's certificate"));
+}
+
+#[test]
 fn the_usual_mistakes_with_openssl_are_reported_with_their_cause() {
     if !has_program("openssl") {
         return;
