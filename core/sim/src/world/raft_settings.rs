@@ -1,13 +1,28 @@
 //! Runs in which every node has Raft settings of its own, as during a rolling change of them.
 
+use alloc::format;
 use core::time::Duration;
 
+use quorate_core::id::NodeId;
 use quorate_core::limits::{RAFT_ELECTION_TIMEOUT_MAX, RAFT_HEARTBEAT_INTERVALS};
 use quorate_core::raft::RaftSettings;
 use quorate_core::rng::Rng;
 
-/// Returns a node's settings. Logs and histories are far smaller than real ones, so that short runs exceed them.
-pub(super) fn draw(mut rng: Rng) -> RaftSettings {
+use crate::Setting;
+
+/// Returns a node's settings in a run.
+pub(super) fn of_node(node: &NodeId, setting: &Setting) -> RaftSettings {
+    let stream = |part: &str| Rng::labelled(setting.seed, &format!("{part} of {node}"));
+    let settings =
+        if setting.environment.raft_settings { draw(stream("raft settings")) } else { RaftSettings::default() };
+    if !setting.environment.raft_timeouts {
+        return settings;
+    }
+    with_any_timeouts(settings, Rng::labelled(setting.seed, "raft timeouts"), stream("raft timeouts"))
+}
+
+/// Draws a node's settings. Logs and histories are far smaller than real ones, so that short runs exceed them.
+fn draw(mut rng: Rng) -> RaftSettings {
     let heartbeat_ms = rng.between(20, 250);
     RaftSettings {
         heartbeat_interval: Duration::from_millis(heartbeat_ms),
@@ -19,7 +34,7 @@ pub(super) fn draw(mut rng: Rng) -> RaftSettings {
 
 /// Draws a node's heartbeat interval and election timeout from their whole ranges. The nodes of a run have similar ones,
 /// because the shortest timeout would hide the others.
-pub(super) fn with_any_timeouts(settings: RaftSettings, mut of_run: Rng, mut of_node: Rng) -> RaftSettings {
+fn with_any_timeouts(settings: RaftSettings, mut of_run: Rng, mut of_node: Rng) -> RaftSettings {
     let heartbeat_min = *RAFT_HEARTBEAT_INTERVALS.start();
     let timeout = on_log_scale(&mut of_run, heartbeat_min * 2, RAFT_ELECTION_TIMEOUT_MAX);
     let heartbeat = on_log_scale(&mut of_run, heartbeat_min, timeout / 2);

@@ -15,7 +15,7 @@ use crate::outbound::FailureLog;
 
 /// A service that lists nodes.
 pub(crate) enum Service {
-    Dns(Dns),
+    Dns(Box<Dns>),
     Registry(Arc<Registry>),
 }
 
@@ -23,7 +23,7 @@ impl Service {
     pub(crate) fn of(settings: &Settings, registry: Option<Arc<Registry>>) -> Option<Self> {
         match registry {
             Some(registry) => Some(Self::Registry(registry)),
-            None => Dns::of(settings).map(Self::Dns),
+            None => Dns::of(settings).map(Box::new).map(Self::Dns),
         }
     }
 

@@ -228,11 +228,7 @@ impl Metrics {
             corrupt_reads,
             usual,
             siblings: Self::add_siblings(&names),
-            hints: names.counters(
-                "hints_total",
-                "Hinted handoff: hints that this node has stored, delivered, or refused because it held too many.",
-                &["outcome"],
-            ),
+            hints: Self::add_hints(&names),
             repaired: names
                 .counter("repaired_copies_total", "Stale replicas that were sent the merged siblings of a key."),
             conflicts: names.counter(
@@ -261,6 +257,11 @@ impl Metrics {
         };
         metrics.initialise_at_zero();
         metrics
+    }
+
+    fn add_hints(names: &Registrar) -> IntCounterVec {
+        let help = "Hinted handoff: hints that this node has stored, delivered, or refused because it held too many.";
+        names.counters("hints_total", help, &["outcome"])
     }
 
     fn add_siblings(names: &Registrar) -> Histogram {

@@ -201,21 +201,12 @@ impl Host {
             ..Config::default()
         };
         let stream = |part: &str| Rng::labelled(setting.seed, &format!("{part} of {node}"));
-        let mut raft_settings = if setting.environment.raft_settings {
-            super::raft_settings::draw(stream("raft settings"))
-        } else {
-            RaftSettings::default()
-        };
-        if setting.environment.raft_timeouts {
-            let of_run = Rng::labelled(setting.seed, "raft timeouts");
-            raft_settings = super::raft_settings::with_any_timeouts(raft_settings, of_run, stream("raft timeouts"));
-        }
         let drive = Drive::new(stream("disk"), setting.sync_max);
         Self {
             state: ProcessState::Crashed,
             boot: 0,
             has_slow_reads: setting.environment.slow_reads,
-            raft_settings,
+            raft_settings: super::raft_settings::of_node(&node, setting),
             since: Time::ZERO,
             paused: false,
             paused_at: Time::ZERO,
