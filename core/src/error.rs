@@ -71,7 +71,11 @@ pub enum RequestError {
         siblings: u32,
     },
     /// This node has too many requests in flight. Nothing was changed.
-    #[error("too many requests in flight on this node: retry with backoff")]
+    #[error(
+        "too many requests in flight on this node: retry with backoff (limits: {} requests and {} bytes of values per shard)",
+        crate::limits::REQUESTS_MAX,
+        crate::limits::VALUE_BYTES_IN_FLIGHT_MAX
+    )]
     Overloaded,
     /// The node is not ready to serve. Nothing was changed.
     #[error("this node cannot serve yet: {reason}")]
@@ -166,6 +170,12 @@ pub enum RequestError {
     /// The write was dropped, because its client may have given up. Nothing was changed.
     #[error("{ABANDONED}")]
     Abandoned,
+    /// Too many writes wait for this key. Nothing was changed.
+    #[error("too many writes wait for this key, of which the limit is {max}: retry with backoff")]
+    HotKey {
+        /// The limit.
+        max: u32,
+    },
 }
 
 /// The message for a write of either kind of key that was dropped.
@@ -206,7 +216,7 @@ impl RequestError {
             Self::TooLarge { .. } | Self::CrdtFull { .. } | Self::CounterFull => "too_large",
             Self::WrongType { .. } => "wrong_type",
             Self::TooManySiblings { .. } => "too_many_siblings",
-            Self::Overloaded => "overloaded",
+            Self::Overloaded | Self::HotKey { .. } => "overloaded",
             Self::NotReady { .. } | Self::Abandoned => "not_ready",
             Self::QuorumNotMet { .. } => "quorum_not_met",
             Self::Timeout { .. } => "timeout",
@@ -230,6 +240,7 @@ impl RequestError {
         matches!(
             self,
             Self::Overloaded
+                | Self::HotKey { .. }
                 | Self::NotReady { .. }
                 | Self::QuorumNotMet { .. }
                 | Self::Timeout { .. }

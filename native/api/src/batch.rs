@@ -1,31 +1,53 @@
 //! Batches of operations on eventual keys.
 
-use serde::de::Error as _;
+use std::collections::BTreeMap;
+
+use serde::de::Error;
 use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::value::RawValue;
 
 use super::crdt::ChangeRequest;
 use super::error::ErrorResponse;
 use super::eventual::{ReadResponse, WriteResponse};
-use super::fields::{bounded, present, whole};
+use super::fields::{bounded, bounded_with, present, whole};
 
 /// The maximum number of operations in a batch.
 pub const BATCH_OPERATIONS_MAX: usize = 1_000;
+/// The maximum number of members and fields in all changes of a batch. Each takes ten times its shortest JSON.
+const NAMES_MAX: usize = 1_000_000;
 
 /// Several operations on eventual keys. They are not atomic: each has its own result.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct BatchRequest<'a> {
     /// 1 to 1,000 operations. Those on one key are executed in order, and the others concurrently.
-    #[serde(borrow, deserialize_with = "operations")]
+    #[serde(borrow, deserialize_with = "batch_operations")]
     pub operations: Vec<BatchOperation<'a>>,
 }
 
 pub(crate) fn operations<'de, D: Deserializer<'de>, T: Deserialize<'de>>(deserializer: D) -> Result<Vec<T>, D::Error> {
-    match bounded(deserializer, BATCH_OPERATIONS_MAX)? {
+    check_count(bounded(deserializer, BATCH_OPERATIONS_MAX)?)
+}
+
+fn batch_operations<'de: 'a, 'a, D: Deserializer<'de>>(deserializer: D) -> Result<Vec<BatchOperation<'a>>, D::Error> {
+    let mut names = 0;
+    let check_names = |operation: &BatchOperation<'a>| {
+        if let Some(ChangeRequest { insert, set, remove, .. }) = &operation.change {
+            names += insert.iter().chain(remove).map(Vec::len).sum::<usize>() + set.as_ref().map_or(0, BTreeMap::len);
+        }
+        if names > NAMES_MAX {
+            return Err(format!("the changes of a batch may name at most {NAMES_MAX} members and fields: split it"));
+        }
+        Ok(())
+    };
+    check_count(bounded_with(deserializer, BATCH_OPERATIONS_MAX, check_names)?)
+}
+
+fn check_count<T, E: Error>(parsed: (Vec<T>, usize)) -> Result<Vec<T>, E> {
+    match parsed {
         (operations, 1..=BATCH_OPERATIONS_MAX) => Ok(operations),
         (_, count) => {
-            Err(D::Error::custom(format_args!("a batch must have 1 to {BATCH_OPERATIONS_MAX} operations, not {count}")))
+            Err(E::custom(format_args!("a batch must have 1 to {BATCH_OPERATIONS_MAX} operations, not {count}")))
         }
     }
 }

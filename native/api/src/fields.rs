@@ -35,23 +35,37 @@ pub(super) fn bounded<'de, D: Deserializer<'de>, T: Deserialize<'de>>(
     deserializer: D,
     max: usize,
 ) -> Result<(Vec<T>, usize), D::Error> {
-    deserializer.deserialize_seq(Bounded(max, PhantomData))
+    bounded_with(deserializer, max, |_| Ok(()))
 }
 
-struct Bounded<T>(usize, PhantomData<T>);
+/// Like [`bounded`], and fails as soon as `check` rejects an element.
+pub(super) fn bounded_with<'de, D: Deserializer<'de>, T: Deserialize<'de>>(
+    deserializer: D,
+    max: usize,
+    check: impl FnMut(&T) -> Result<(), String>,
+) -> Result<(Vec<T>, usize), D::Error> {
+    deserializer.deserialize_seq(Bounded { max, check, element: PhantomData })
+}
 
-impl<'de, T: Deserialize<'de>> Visitor<'de> for Bounded<T> {
+struct Bounded<T, F> {
+    max: usize,
+    check: F,
+    element: PhantomData<T>,
+}
+
+impl<'de, T: Deserialize<'de>, F: FnMut(&T) -> Result<(), String>> Visitor<'de> for Bounded<T, F> {
     type Value = (Vec<T>, usize);
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("a sequence")
     }
 
-    fn visit_seq<A: SeqAccess<'de>>(self, mut sequence: A) -> Result<Self::Value, A::Error> {
+    fn visit_seq<A: SeqAccess<'de>>(mut self, mut sequence: A) -> Result<Self::Value, A::Error> {
         let mut elements = Vec::new();
         let mut count = 0;
-        while count < self.0 {
+        while count < self.max {
             let Some(element) = sequence.next_element()? else { return Ok((elements, count)) };
+            (self.check)(&element).map_err(A::Error::custom)?;
             elements.push(element);
             count += 1;
         }

@@ -5,6 +5,7 @@
 #![cfg_attr(not(test), warn(clippy::print_stdout, clippy::print_stderr))]
 
 pub mod build;
+mod commuting;
 pub mod config;
 mod dashboard;
 mod diagnosis;
@@ -17,6 +18,7 @@ mod memory;
 pub mod observability;
 mod operations;
 mod outbound;
+mod pace;
 pub mod page;
 mod peer;
 pub mod process;

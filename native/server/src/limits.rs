@@ -41,7 +41,9 @@ pub const IDLE_MAX: Duration = Duration::from_secs(650);
 pub const IDEMPOTENCY_KEY_BYTES_MAX: usize = 255;
 /// Most operations in a batch request.
 pub const BATCH_OPERATIONS_MAX: usize = 1_000;
-/// Bytes by which a batch request may exceed the largest value in Base64, for keys, contexts and JSON syntax.
+/// Largest body of a batch request, in bytes, unless the largest value needs more.
+pub const BATCH_BODY_BYTES_MAX: usize = 16 * MIB;
+/// Bytes by which an operation may exceed the largest value in Base64, for its key, its context and JSON syntax.
 pub const BATCH_OVERHEAD_BYTES: usize = MIB;
 /// Size of a batch response, in bytes, after which no more values are added.
 pub const BATCH_RESPONSE_BYTES_MAX: usize = 16 * MIB;

@@ -151,9 +151,9 @@ impl<S: Storage> Coordinator<'_, S> {
         }
         // Two writes that read at the same time would miss each other, and become siblings. So they take turns.
         match self.shared.queue(self.operation.id, request, self.operation.reach) {
-            Some(0) => self.begin_queued_write(),
-            Some(_) => {}
-            None => self.end(Err(RequestError::Overloaded)),
+            Ok(0) => self.begin_queued_write(),
+            Ok(_) => {}
+            Err(error) => self.end(Err(error)),
         }
     }
 

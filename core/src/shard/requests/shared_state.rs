@@ -97,16 +97,16 @@ impl SharedState {
         self.value_bytes += operation.value_bytes;
     }
 
-    /// Queues a write for its key. Returns its position, from 0, or `None` if the queue is full.
-    pub(super) fn queue(&mut self, id: RequestId, request: &Request, reach: Reach) -> Option<usize> {
+    /// Queues a write for its key. Returns its position, from 0, or fails if the queue is full.
+    pub(super) fn queue(&mut self, id: RequestId, request: &Request, reach: Reach) -> Result<usize, RequestError> {
         let queue = self.write_queues[reach as usize].entry(request.key.clone()).or_default();
         // Changes are combined, so many more of them finish in time.
         let waiters_max = if request.change().is_some() { limits::KEY_CHANGES_MAX } else { limits::KEY_WAITERS_MAX };
         if queue.len() > waiters_max {
-            return None;
+            return Err(RequestError::HotKey { max: u32::try_from(waiters_max).unwrap_or(u32::MAX) });
         }
         queue.push_back(id);
-        Some(queue.len() - 1)
+        Ok(queue.len() - 1)
     }
 
     /// Returns the write that waits directly behind the head of a queue.
@@ -157,6 +157,12 @@ impl SharedState {
                 context.effects.push(Output::Reply { token: *token, reply: Box::new(reply) });
             }
             Origin::Peer { node, request, .. } => {
+                let is_upgraded = || context.routing().rings.layout().cluster_version() >= ClusterVersion::KEPT_WRITES;
+                let reply = match reply {
+                    // 0.3.0 cannot decode it.
+                    Err(RequestError::HotKey { .. }) if !is_upgraded() => Err(RequestError::Overloaded),
+                    reply => reply,
+                };
                 self.forwarded.complete(node, *request, &reply, context.effects.now);
                 context.send(node.clone(), Position::of(key).slice(), ShardMessage::reply_to(*request, reply));
             }

@@ -54,7 +54,7 @@ fn queued_writes_per_key_are_limited() {
     machine.stall(true);
     let tokens: Vec<Token> = (0..limits::KEY_WAITERS_MAX + 5).map(|_| machine.submit(put("k", "1", None))).collect();
     let refused: Vec<usize> = (0..tokens.len())
-        .filter(|index| machine.reply(tokens[*index]) == Some(Err(RequestError::Overloaded)))
+        .filter(|index| machine.reply(tokens[*index]) == Some(Err(RequestError::HotKey { max: 256 })))
         .collect();
     let first = limits::KEY_WAITERS_MAX + 1;
     assert_eq!(refused, (first..tokens.len()).collect::<Vec<_>>(), "one is in flight, 256 wait");

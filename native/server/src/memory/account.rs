@@ -14,6 +14,8 @@ pub(crate) const UNCHARGED_BYTES: usize = 16 * 1_024;
 /// The copies of a value that is read: the value itself, and two short-lived ones, a third larger, for Base64 and the
 /// response.
 pub(crate) const READ_COPIES: usize = 3;
+/// The memory of an operation on an eventual key without its value: its request, its reply and its part of the response.
+pub(crate) const OPERATION_BYTES: usize = 2 * 1_024;
 
 tokio::task_local! {
     static CURRENT: Arc<Account>;
@@ -36,6 +38,8 @@ pub(crate) struct Account {
 #[derive(Debug)]
 struct State {
     charge: Charge,
+    /// The commands that a Redis connection has received and not executed yet. They outlast its requests.
+    input: Charge,
     /// The bytes that the request has asked for, whether granted or not.
     wanted: usize,
     is_refused: bool,
@@ -46,11 +50,17 @@ impl State {
     const fn lacks(&self, total: usize) -> usize {
         if total <= UNCHARGED_BYTES { 0 } else { total.saturating_sub(self.charge.bytes()) }
     }
+
+    /// Returns all that the connection holds. The pool must know it to notice that its waiters block each other.
+    const fn held(&self) -> usize {
+        self.charge.bytes() + self.input.bytes()
+    }
 }
 
 impl Account {
     pub(crate) fn new(memory: Arc<Memory>) -> Arc<Self> {
-        let state = Mutex::new(State { charge: memory.requests.force(0), wanted: 0, is_refused: false });
+        let [charge, input] = [0, 0].map(|bytes| memory.requests.force(bytes));
+        let state = Mutex::new(State { charge, input, wanted: 0, is_refused: false });
         Arc::new(Self { memory, state })
     }
 
@@ -122,10 +132,40 @@ impl Account {
                 return Ok(());
             }
             state.charge.shrink_to(kept);
-            (state.lacks(total), state.charge.bytes())
+            (state.lacks(total), state.held())
         };
         let more = wait(&self.memory.requests, lacking, held, REQUESTS).await?;
         self.state().charge.merge(more);
+        Ok(())
+    }
+
+    /// Raises the charge for a Redis connection's input to `total`, if the bytes are free.
+    pub(crate) fn try_hold_input(&self, total: usize) -> bool {
+        let mut state = self.state();
+        if total <= UNCHARGED_BYTES.max(state.input.bytes()) {
+            return true;
+        }
+        let Some(more) = self.memory.requests.try_take(total - state.input.bytes()) else { return false };
+        state.input.merge(more);
+        true
+    }
+
+    /// Sets that charge to `total`, and waits for it if need be. Half of it counts at once, because the caller has
+    /// allocated that much. Otherwise each waiter would hold memory that the pool grants to the next.
+    pub(crate) async fn hold_input(&self, total: usize) -> Result<(), Exhausted> {
+        let total = if total <= UNCHARGED_BYTES { 0 } else { total };
+        let (lacking, held) = {
+            let mut state = self.state();
+            state.input.shrink_to(total);
+            if state.input.bytes() == total {
+                return Ok(());
+            }
+            let allocated = self.memory.requests.force((total / 2).saturating_sub(state.input.bytes()));
+            state.input.merge(allocated);
+            (total - state.input.bytes(), state.held())
+        };
+        let more = wait(&self.memory.requests, lacking, held, REQUESTS).await?;
+        self.state().input.merge(more);
         Ok(())
     }
 
@@ -214,6 +254,15 @@ mod tests {
         }
         assert_eq!(held.len(), 64);
         assert!(account.reserve_strong_read(TRANSACTION_RETURNED_BYTES_MAX).await.is_ok());
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn connections_whose_input_fills_the_pool_run_one_at_a_time() {
+        let accounts = accounts();
+        assert!(accounts.iter().all(|account| account.try_hold_input(3 * MIB)));
+        let run = async |account: Arc<Account>| account.spend(4 * MIB).await;
+        let [first, second] = accounts.map(run);
+        assert_eq!(tokio::join!(first, second), (Ok(()), Ok(())));
     }
 
     #[tokio::test]

@@ -20,7 +20,7 @@ use std::time::Duration;
 use prometheus::IntGaugeVec;
 use tokio::sync::Notify;
 
-pub(crate) use self::account::{Account, Exhausted, READ_COPIES, UNCHARGED_BYTES};
+pub(crate) use self::account::{Account, Exhausted, OPERATION_BYTES, READ_COPIES, UNCHARGED_BYTES};
 pub(crate) use self::pool::{Charge, Pool};
 pub(crate) use self::strong::returned_bytes;
 use crate::limits::{MEMORY_WAITERS_MAX, Shares};

@@ -17,8 +17,10 @@ pub(super) const UNAUTHENTICATED_BYTES_MAX: usize = 16 * KIB;
 pub(super) const ARGUMENT_BYTES_MIN: usize = 64 * KIB;
 /// The memory of an argument beyond its bytes.
 pub(super) const ARGUMENT_OVERHEAD_BYTES: usize = 48;
+/// The memory of a command that waits for its execution, beyond its arguments.
+pub(super) const COMMAND_STATE_BYTES: usize = 384;
 /// Bytes by which a command, or the commands of a `MULTI`, may exceed the longest argument.
-pub(super) const COMMAND_OVERHEAD_BYTES: usize = 4 * MIB;
+pub(super) const COMMAND_OVERHEAD_BYTES: usize = 16 * MIB;
 /// Most commands that are executed together, unless they belong to one `MULTI`.
 pub(super) const GROUP_STEPS_MAX: usize = 1_000;
 /// Most bytes of commands that are executed together, unless they belong to one `MULTI`.
@@ -41,6 +43,14 @@ pub(super) const STALL_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Most commands of a pipeline that the eventual port executes concurrently.
 pub(super) const WAVE_COMMANDS_MAX: usize = 128;
+/// Most memory of those commands without the values that they read, unless there is only one.
+pub(super) const WAVE_BYTES_MAX: usize = 2 * MIB;
+/// Most memory for values that those commands wait for. If they need more, fewer of them run at a time.
+pub(super) const WAVE_WAIT_BYTES_MAX: usize = 4 * MIB;
+/// Most changes that the pipelines of a node have in flight for one key, beyond the first of each.
+pub(super) const EXTRA_CHANGES_MAX: usize = 256;
+/// Most memory of the arguments in one part of a large command on the eventual port, unless it has only one key.
+pub(super) const PART_BYTES_MAX: usize = 512 * KIB;
 /// Most bytes of values that one command reads on the eventual port.
 pub(super) const EVENTUAL_READ_BYTES_MAX: usize = 16 * MIB;
 /// Size of the responses, in bytes, at which the eventual port sends them before it runs later commands.

@@ -85,17 +85,35 @@ fn each_operation_has_its_own_result_in_request_order() {
 }
 
 #[test]
+fn a_batch_writes_a_thousand_values_of_ten_kilobytes_and_reads_them_back() {
+    let cluster = Cluster::start(3, &[]);
+    let value = |key: usize| format!("{key:04}").repeat(2_500);
+    let send = |node: &Node, operation: &dyn Fn(usize) -> Value| {
+        let operations: Vec<Value> = (0..1_000).map(operation).collect();
+        outcomes(&node.post(&format!("{BATCH}?timeout_ms=50000"), &json!({ "operations": operations })))
+    };
+    for written in send(&cluster.nodes[0], &|key| json!({ "put": key.to_string(), "value": value(key) })) {
+        assert_eq!(written["status"], 200, "{written}");
+    }
+    let found = send(&cluster.nodes[1], &|key| json!({ "get": key.to_string() }));
+    assert_eq!(found.len(), 1_000);
+    for (key, found) in found.iter().enumerate() {
+        assert!(found["body"]["value"] == value(key), "{key}: {}", found["body"]["error"]);
+    }
+}
+
+#[test]
 fn a_rejected_batch_changes_nothing() {
     let cluster = Cluster::start(1, &["--max-value-size", "1KiB"]);
     let node = &cluster.nodes[0];
     let write = json!({ "put": "k", "value": 1 });
     let many = |count| json!({ "operations": vec![write.clone(); count] });
-    let long = json!({ "operations": [{ "put": "k", "value": "x".repeat(1_100_000) }] });
+    let insert = json!({ "post": "k", "change": { "insert": vec![""; 1_001] } });
     for (query, headers, body, status, part) in [
         ("", vec![], many(0), 400, "1 to 1000 operations, not 0"),
         ("", vec![], many(1_001), 400, "not 1001"),
         ("", vec![], json!([write]), 400, "{\"operations\": ["),
-        ("", vec![], long, 413, "the batch is too large"),
+        ("", vec![], json!({ "operations": vec![insert; 1_000] }), 400, "at most 1000000 members and fields"),
         ("?w=4", vec![], many(1), 400, "w must be 1 to 3"),
         ("?timeout_ms=soon", vec![], many(1), 400, "timeout_ms"),
         ("", vec![("X-Quorate-Context", "x")], many(1), 400, "each operation of a batch has its own"),
@@ -103,6 +121,8 @@ fn a_rejected_batch_changes_nothing() {
         let response = node.request("POST", &format!("{BATCH}{query}"), &headers, body.to_string().as_bytes());
         assert!(response.status == status && response.message().contains(part), "{query} {part}: {response:?}");
     }
+    let response = node.request("POST", BATCH, &[], &vec![b' '; (16 << 20) + 1]);
+    assert!(response.status == 413 && response.message().contains("at most 16777216 bytes"), "{response:?}");
     check(
         node,
         &[

@@ -2,9 +2,11 @@
 
 use serde_json::json;
 
+use super::client::Value;
 use super::{eventual, start, strong};
 use crate::support::{Node, wait_until};
 
+const SYNCS: &str = "quorate_fsync_duration_seconds_count";
 const NOT_ATOMIC: &str = "is not atomic on the eventual port, and can lose a concurrent write: use --redis-port, or accept \
                           lost writes with `quorate layout apply --strategy redis/0/=lww`";
 
@@ -83,6 +85,49 @@ fn large_responses_wait_for_memory() {
     keys.iter().for_each(|key| assert_eq!(client.call(&["SET", key, &value]).to_string(), "+OK"));
     client.send(&keys.iter().map(|key| vec!["STRLEN", key]).collect::<Vec<_>>());
     keys.iter().for_each(|key| assert_eq!(client.read().to_string(), ":1048576", "{key}"));
+}
+
+#[test]
+fn commands_take_ten_thousand_keys_or_megabytes_of_values() {
+    let cluster = start(1, &[]);
+    let mut client = eventual(&cluster.nodes[0]);
+    for (count, bytes) in [(10_000, 10), (100, 20_000), (50, 100_000), (12, 1_000_000)] {
+        let value = |key: usize| format!("{key}{}", "v".repeat(bytes));
+        let pairs = (0..count).flat_map(|key| [key.to_string(), value(key)]);
+        let set: Vec<String> = ["MSET".into()].into_iter().chain(pairs).collect();
+        assert_eq!(client.call(&set).to_string(), "+OK", "{count} keys");
+        let get: Vec<String> = ["MGET".into()].into_iter().chain((0..count).map(|key| key.to_string())).collect();
+        let values = (0..count).map(|key| Value::Bulk(value(key).into())).collect();
+        assert!(client.call(&get) == Value::Array(values), "{count} keys");
+    }
+    let sets = (0..10_000).map(|key| vec!["SET".into(), format!("new{key}"), "v".repeat(500)]);
+    let lines: Vec<_> = [vec!["MULTI".into()]].into_iter().chain(sets).chain([vec!["EXEC".to_owned()]]).collect();
+    client.send(&lines);
+    let executed = lines.iter().map(|_| client.read()).fold(Value::Null, |_, last| last);
+    assert!(executed == Value::Array(vec![Value::Status("OK".into()); 10_000]));
+    client.expect(&[
+        (&format!("MGET{}", " 0".repeat(17)), "-ERR the values of these keys exceed 16777216 bytes"),
+        (&format!("MSET{} odd", " k v".repeat(600)), "-ERR wrong number of arguments"),
+        ("EXISTS k new9999", ":1"),
+    ]);
+}
+
+#[test]
+fn pipelined_changes_of_a_key_share_their_writes_and_keep_their_order() {
+    let cluster = start(3, &[]);
+    // All but one of the nodes forward the changes.
+    for (round, node) in cluster.nodes.iter().enumerate() {
+        let mut client = eventual(node);
+        let mut cases = Vec::new();
+        cases.extend((1..=300).map(|count| ("INCR n".to_owned(), format!(":{}", 300 * round + count))));
+        cases.extend((0..300).map(|field| (format!("HSET h {field} {round}"), format!(":{}", u8::from(round == 0)))));
+        let last = [("HDEL h 0", ":1"), ("HSET h 0 x", ":1"), ("HGET h 0", r#""x""#), ("HLEN h", ":300")];
+        cases.extend(last.map(|(line, response)| (line.to_owned(), response.to_owned())));
+        let before = node.metric(SYNCS);
+        client.expect(&cases.iter().map(|(line, response)| (&**line, &**response)).collect::<Vec<_>>());
+        let syncs = node.metric(SYNCS) - before;
+        assert!(syncs < 150, "600 changes took {syncs} fsyncs");
+    }
 }
 
 /// A paused node neither responds nor closes its connections, like one behind a network partition.

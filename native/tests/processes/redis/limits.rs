@@ -14,7 +14,7 @@ fn a_command_above_a_limit_gets_an_error_and_keeps_the_connection() {
         (&set(102_401), "-ERR an argument of 102401 bytes exceeds this port's limit of 102400 bytes"),
         (&format!("GET {}", "k".repeat(1_024)), "-ERR key is too long"),
         (&keys, "-ERR a command or transaction may use at most 1000 keys"),
-        (&format!("MGET{}", " k".repeat(100_000)), "-ERR the command exceeds the limit of 4296704 bytes"),
+        (&format!("MGET{}", " k".repeat(350_000)), "-ERR the command exceeds the limit of 16879616 bytes"),
         ("MULTI", "+OK"),
         ("DEL k", "+QUEUED"),
         (&set(102_401), "-ERR an argument"),
@@ -56,7 +56,7 @@ fn deletes_and_existence_checks_of_any_size_succeed_on_both_ports() {
     let value = "v".repeat(1 << 20);
     let absent = (0..1_100).map(|number| format!("absent{number}")).collect::<Vec<_>>().join(" ");
     // More than the memory of any other command.
-    let repeated = format!(" {}", "k".repeat(1_000)).repeat(5_200);
+    let repeated = format!(" {}", "k".repeat(1_000)).repeat(17_100);
     for mut client in [strong, eventual].map(|connect| connect(&cluster.nodes[0])) {
         large.iter().for_each(|key| assert_eq!(client.call(&["SET", key, &value]).to_string(), "+OK"));
         client.send(&vec![vec!["GET", "large0"]; 35]);

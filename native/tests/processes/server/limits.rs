@@ -107,7 +107,11 @@ fn eventual_key_rows() -> Vec<Row> {
         ("Operations of a batch", server::BATCH_OPERATIONS_MAX.to_string(), INVALID),
         (
             "Body of a batch",
-            format!("the largest value in Base64, plus {}", size(server::BATCH_OVERHEAD_BYTES)),
+            format!(
+                "{}, or {} more than the largest value in Base64",
+                size(server::BATCH_BODY_BYTES_MAX),
+                size(server::BATCH_OVERHEAD_BYTES)
+            ),
             TOO_LARGE,
         ),
         ("Response to a batch", size(server::BATCH_RESPONSE_BYTES_MAX), "further reads get `429 overloaded`"),

@@ -23,8 +23,9 @@ use crate::memory::{Account, UNCHARGED_BYTES};
 const COPIES: usize = 4;
 /// A body is charged once it exceeds this, so one that is announced and never sent costs nothing.
 const SMALL_BYTES: usize = UNCHARGED_BYTES / COPIES;
-/// A body of unknown length is charged as this long, and beyond it as the longest one.
+/// A body of unknown length is charged as the first of these that it fits, and beyond them as the longest one.
 const MEDIUM_BYTES: usize = 64 * 1_024;
+const LARGE_BYTES: usize = 2 * 1_024 * 1_024;
 
 /// Reads a body of at most `bytes_max`, before and after decompression. A longer one is rejected with `too_large`.
 /// The body is charged until its request ends.
@@ -70,7 +71,12 @@ async fn receive(
             return Ok(None);
         }
         if received > charged {
-            charged = length.unwrap_or(if received <= MEDIUM_BYTES { MEDIUM_BYTES } else { bytes_max });
+            charged = match length {
+                Some(length) => length,
+                None if received <= MEDIUM_BYTES => MEDIUM_BYTES,
+                None if received <= LARGE_BYTES => LARGE_BYTES.min(bytes_max),
+                None => bytes_max,
+            };
             account.resize(charged * COPIES, held.len()).await?;
             held.reserve_exact(length.unwrap_or(0).saturating_sub(held.len()));
         }
@@ -92,6 +98,22 @@ async fn decompress(
     {
         return Ok(Some(content));
     }
+    if packed.len() <= LARGE_BYTES
+        && bytes_max > LARGE_BYTES
+        && let Some(content) = unpack_charged(account, encoding, packed.clone(), LARGE_BYTES).await?
+    {
+        return Ok(Some(content));
+    }
+    unpack_charged(account, encoding, packed, bytes_max).await
+}
+
+/// Waits for the memory of `bytes_max`, and decompresses a body unless it is longer.
+async fn unpack_charged(
+    account: &Account,
+    encoding: Encoding,
+    packed: Bytes,
+    bytes_max: usize,
+) -> Result<Option<Bytes>, ApiError> {
     account.resize(bytes_max * COPIES, packed.len()).await?;
     // Connection threads also carry peer traffic, so they must not block.
     let unpacked = tokio::task::spawn_blocking(move || encoding.unpack(&packed, bytes_max)).await;

@@ -307,7 +307,7 @@ impl From<RequestError> for ApiError {
             }
             RequestError::WrongType { .. } => Failure::WrongType,
             RequestError::TooManySiblings { .. } => Failure::TooManySiblings,
-            RequestError::Overloaded => Failure::Overloaded,
+            RequestError::Overloaded | RequestError::HotKey { .. } => Failure::Overloaded,
             RequestError::NotReady { .. } | RequestError::Abandoned => Failure::NotReady,
             RequestError::QuorumNotMet { .. } => Failure::QuorumNotMet,
             RequestError::Timeout { .. } => Failure::Timeout,
@@ -324,13 +324,6 @@ impl From<RequestError> for ApiError {
                 body.needed = Some(needed);
                 body.needed_of_owners = Some(primaries);
             }),
-            RequestError::Overloaded => api.with_limits(format_args!(
-                "{} requests and {} bytes of values in flight per shard, {} writes or {} changes waiting for one key",
-                limits::REQUESTS_MAX,
-                limits::VALUE_BYTES_IN_FLIGHT_MAX,
-                limits::KEY_WAITERS_MAX,
-                limits::KEY_CHANGES_MAX
-            )),
             _ => api,
         }
     }

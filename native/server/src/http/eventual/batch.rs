@@ -28,12 +28,10 @@ use crate::http::middleware::unknown_fields::parse_body;
 use crate::http::middleware::{audit, layout_version};
 use crate::http::spec::error_codes::Failure;
 use crate::http::spec::route::Access;
-use crate::limits::{BATCH_OPERATIONS_MAX, BATCH_OVERHEAD_BYTES, BATCH_RESPONSE_BYTES_MAX};
-use crate::memory::Account;
+use crate::limits::{BATCH_BODY_BYTES_MAX, BATCH_OPERATIONS_MAX, BATCH_OVERHEAD_BYTES, BATCH_RESPONSE_BYTES_MAX};
+use crate::memory::{Account, OPERATION_BYTES};
+use crate::pace::Pace;
 use crate::runtime::Regions;
-
-/// The memory of an operation without its value: its request, its reply and its part of the response.
-pub(super) const OPERATION_BYTES: usize = 2 * 1_024;
 
 const _: () = assert!(BATCH_OPERATIONS_MAX == api::BATCH_OPERATIONS_MAX);
 
@@ -86,6 +84,28 @@ fn core_request(operation: BatchOperation<'_>, name: Option<RequestKey>) -> Resu
     }
 }
 
+/// Converts operations to requests, and charges their memory. `plan` also gets the number of each, from 1.
+pub(super) async fn plan_all<T>(
+    operations: Vec<T>,
+    plan: impl Fn(u128, T) -> Result<CoreRequest, ApiError>,
+) -> Result<Vec<Result<CoreRequest, ApiError>>, ApiError> {
+    let account = Account::current();
+    account.spend(operations.len() * OPERATION_BYTES).await?;
+    let (mut planned, mut pace) = (Vec::with_capacity(operations.len()), Pace::default());
+    for (number, operation) in (1..).zip(operations) {
+        let request = plan(number, operation);
+        if let Ok(request) = &request {
+            let name_bytes = crdt::name_bytes(request);
+            if name_bytes > 0 {
+                account.spend(name_bytes).await?;
+            }
+            pace.after(name_bytes + request.value().map_or(0, |value| value.bytes.len())).await;
+        }
+        planned.push(request);
+    }
+    Ok(planned)
+}
+
 /// Executes the operations of a batch.
 pub(crate) async fn execute(State(app): State<Arc<App>>, request: Request) -> Result<Response, ApiError> {
     let (parts, body) = request.into_parts();
@@ -97,13 +117,13 @@ pub(crate) async fn execute(State(app): State<Arc<App>>, request: Request) -> Re
     let unit = query.ttl_unit()?;
     let timeout = query.bounded_timeout()?.unwrap_or(app.settings.core.request_timeout);
     let cluster_version = app.runtime.replication.cluster_version();
-    let bytes_max = app.settings.core.value_bytes_max.div_ceil(3) * 4 + BATCH_OVERHEAD_BYTES;
+    let operation_bytes_max = app.settings.core.value_bytes_max.div_ceil(3) * 4 + BATCH_OVERHEAD_BYTES;
+    let bytes_max = operation_bytes_max.max(BATCH_BODY_BYTES_MAX);
     let body = app.read_whole_body(&parts, body, bytes_max).await;
     let body = body.map_err(|error| error.of_batch(bytes_max))?;
     let BatchRequest { operations } = parse_body(&parts.extensions, &body)?;
-    Account::current().spend(operations.len() * OPERATION_BYTES).await?;
     let may_write = app.may(Access::Write, &parts.headers).await;
-    let plan = |(place, operation): (u128, BatchOperation<'_>)| {
+    let plan = |place: u128, operation: BatchOperation<'_>| {
         let mut request = core_request(operation, name.map(|name| RequestKey(name.0.wrapping_add(place))))?;
         if unit == TtlUnit::Milliseconds {
             request.ttl_ms = request.ttl_s.take();
@@ -122,7 +142,7 @@ pub(crate) async fn execute(State(app): State<Arc<App>>, request: Request) -> Re
             }
         }
     };
-    let planned: Vec<Result<_, ApiError>> = (1..).zip(operations).map(plan).collect();
+    let planned = plan_all(operations, plan).await?;
     crdt::reserve_memory(planned.iter().flatten()).await?;
     Ok(app.execute_all(planned, read.regions, timeout, &parts).await)
 }
@@ -175,7 +195,7 @@ impl App {
         let Executed { replies, budget, exhausted } = self.execute_in_order(requests, regions, timeout).await;
         let mut replies = replies.into_iter();
         let mut outcomes = Outcomes::new(submitted.len());
-        let mut layout = None;
+        let (mut layout, mut pace) = (None, Pace::default());
         for submitted in submitted {
             let outcome = submitted.and_then(|submitted| {
                 let reply = replies.next().expect("every request has a reply");
@@ -193,6 +213,7 @@ impl App {
                     reply => Ok((submitted, reply?)),
                 }
             });
+            let start = outcomes.0.len();
             match outcome {
                 Ok((submitted, success)) => {
                     layout = layout.max(Some(success.layout_version));
@@ -200,6 +221,7 @@ impl App {
                 }
                 Err(error) => outcomes.add_error(&error.in_regions(regions)),
             }
+            pace.after(outcomes.0.len() - start).await;
         }
         let mut response = response::json_response(outcomes.end());
         if let Some(version) = layout {

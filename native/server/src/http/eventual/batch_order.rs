@@ -1,14 +1,14 @@
 //! Executes the requests of a batch in rounds, so that those for one key take effect in order. A batch that names no
 //! key twice has one round.
 
-use std::collections::{BTreeSet, HashMap, HashSet};
+use std::collections::{HashMap, HashSet};
 use std::time::{Duration, Instant};
 
-use quorate_core::change::{Change, CrdtType, Edit, Expiry, Text};
 use quorate_core::error::RequestError;
 use quorate_core::id::Key;
 use quorate_core::shard::{Operation, Request};
 
+use crate::commuting::Commuting;
 use crate::http::App;
 use crate::limits::BATCH_RESPONSE_BYTES_MAX;
 use crate::memory::{Account, Exhausted};
@@ -36,71 +36,23 @@ pub(super) struct Executed {
     pub(super) exhausted: Option<Exhausted>,
 }
 
-/// A kind of request that commutes with others of its kind, so that consecutive ones can share a round.
-#[derive(PartialEq)]
-enum Commuting {
-    Read,
-    /// An increment, with its effect on the TTL. The coordinator combines those of a round, in their order of arrival.
-    Increment(Expiry, Option<Duration>),
-    /// A change of a set or map, with its effect on the TTL. It commutes with those that name other members or fields.
-    Entries(CrdtType, Expiry, Option<Duration>),
-    /// A put with this context. Such puts become siblings, and a restore relies on their being sent at once.
-    Sibling(String),
-}
-
-impl Commuting {
-    fn of(request: &Request) -> Option<Self> {
-        match &request.operation {
-            Operation::Get => Some(Self::Read),
-            Operation::Change { change: Change { edit: Edit::Add(_), expiry, replace: false }, .. } => {
-                Some(Self::Increment(*expiry, request.ttl()))
-            }
-            Operation::Change { change: Change { edit: Edit::Set { .. }, expiry, replace: false }, .. } => {
-                Some(Self::Entries(CrdtType::Set, *expiry, request.ttl()))
-            }
-            Operation::Change { change: Change { edit: Edit::Map { .. }, expiry, replace: false }, .. } => {
-                Some(Self::Entries(CrdtType::Map, *expiry, request.ttl()))
-            }
-            Operation::Write { value, context: Some(context), .. } if value.value().is_some() => {
-                Some(Self::Sibling(context.clone()))
-            }
-            Operation::Change { .. } | Operation::Write { .. } => None,
-        }
-    }
-}
-
-/// Returns the members or fields that a request names.
-fn names(request: &Request) -> Vec<Text> {
-    match request.change().map(|change| &change.edit) {
-        Some(Edit::Set { insert, remove }) => insert.iter().chain(remove).cloned().collect(),
-        Some(Edit::Map { set, remove }) => set.keys().chain(remove).cloned().collect(),
-        _ => Vec::new(),
-    }
-}
-
-/// The requests for one key in its latest round.
-struct Latest {
-    round: usize,
-    kind: Option<Commuting>,
-    names: BTreeSet<Text>,
-}
-
 /// Divides requests into rounds. Each keeps its index in the batch.
 fn rounds(requests: Vec<Request>) -> Vec<Vec<(usize, Request)>> {
     let mut rounds: Vec<Vec<(usize, Request)>> = Vec::new();
-    let mut latest: HashMap<Key, Latest> = HashMap::with_capacity(requests.len());
+    // The latest round of each key, and its requests in that round.
+    let mut latest: HashMap<Key, (usize, Commuting)> = HashMap::with_capacity(requests.len());
     for (index, request) in requests.into_iter().enumerate() {
-        let kind = Commuting::of(&request);
-        let names = names(&request);
-        let commutes =
-            |with: &Latest| kind.is_some() && kind == with.kind && !names.iter().any(|name| with.names.contains(name));
-        let mut own = match latest.remove(&request.key) {
-            Some(earlier) if commutes(&earlier) => earlier,
-            earlier => Latest { round: earlier.map_or(0, |earlier| earlier.round + 1), kind, names: BTreeSet::new() },
+        let own = Commuting::of(&request);
+        let round = if let Some((round, earlier)) = latest.get_mut(&request.key) {
+            if !earlier.join(&own) {
+                *round += 1;
+                *earlier = own;
+            }
+            *round
+        } else {
+            latest.insert(request.key.clone(), (0, own));
+            0
         };
-        own.names.extend(names);
-        let round = own.round;
-        latest.insert(request.key.clone(), own);
         if round == rounds.len() {
             rounds.push(Vec::new());
         }
@@ -187,6 +139,10 @@ impl App {
 
 #[cfg(test)]
 mod tests {
+    use std::collections::BTreeSet;
+
+    use quorate_core::change::Edit;
+
     use super::*;
 
     #[test]

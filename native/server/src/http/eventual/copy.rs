@@ -11,7 +11,7 @@ use quorate_core::limits::{SIBLING_BYTES_MAX, TTL_S_MAX};
 use quorate_core::shard::Request as CoreRequest;
 use quorate_core::time::WallTime;
 
-use super::batch::OPERATION_BYTES;
+use super::batch::plan_all;
 use super::crdt;
 use super::single_key::{self, RequestOptions};
 use crate::epoch;
@@ -23,7 +23,6 @@ use crate::http::middleware::access::check_key;
 use crate::http::middleware::audit;
 use crate::http::middleware::unknown_fields::parse_body;
 use crate::limits::{BATCH_OVERHEAD_BYTES, CRDT_BODY_BYTES_MAX};
-use crate::memory::Account;
 
 /// The latest expiry time, from now: the longest TTL, and a day by which the clock that set it may be ahead.
 const DEADLINE_AHEAD_MS_MAX: u64 = (TTL_S_MAX + 86_400) * 1_000;
@@ -45,9 +44,8 @@ pub(crate) async fn execute(State(app): State<Arc<App>>, request: Request) -> Re
     let bytes_max = plain_bytes_max.div_ceil(3) * 4 + CRDT_BODY_BYTES_MAX + BATCH_OVERHEAD_BYTES;
     let body = app.read_whole_body(&head, body, bytes_max).await?;
     let CopyRequest { operations } = parse_body(&head.extensions, &body)?;
-    Account::current().spend(operations.len() * OPERATION_BYTES).await?;
     let deadline_ms_max = epoch::corrected_ms() + DEADLINE_AHEAD_MS_MAX;
-    let plan = |operation: CopyOperation<'_>| {
+    let plan = |_, operation: CopyOperation<'_>| {
         let siblings = operation.values.iter().map(|value| sibling(value, deadline_ms_max));
         let edit = Edit::Whole(siblings.collect::<Result<_, _>>()?);
         let request = CoreRequest::change_of(Key::new(&operation.key)?, Change { edit, expiry: Expiry::Keep, replace });
@@ -58,7 +56,7 @@ pub(crate) async fn execute(State(app): State<Arc<App>>, request: Request) -> Re
         }
         Ok(options.apply(request, single_key::request_id_of(&head)))
     };
-    let planned = operations.into_iter().map(plan).collect();
+    let planned = plan_all(operations, plan).await?;
     Ok(app.execute_all(planned, options.regions, timeout, &head).await)
 }
 

@@ -7,7 +7,7 @@ use bytes::Bytes;
 use hyper::HeaderMap;
 use hyper::http::Extensions;
 use quorate_api::{ChangeRequest, CrdtType};
-use quorate_core::change::{Change, Edit, Expiry, SiblingValue, Text};
+use quorate_core::change::{Change, Edit, Expiry, Sibling, SiblingValue, Text};
 use quorate_core::id::{Key, RequestKey};
 use quorate_core::limits::CRDT_BYTES_MAX;
 use quorate_core::shard::{Operation, Request as CoreRequest, Success};
@@ -21,6 +21,9 @@ use crate::http::middleware::unknown_fields::parse_body;
 use crate::limits::{BATCH_CHANGED_BYTES_MAX, CRDT_BODY_BYTES_MAX};
 use crate::memory::{Account, Exhausted, READ_COPIES};
 use crate::text;
+
+/// The memory of a member or field in a request and in its copies, beyond its text.
+const NAME_BYTES: usize = 96;
 
 const COUNTER_FORMAT: &str = "a counter must be a 64-bit integer";
 const SET_FORMAT: &str = "a set must be an array of strings";
@@ -120,6 +123,23 @@ fn names(names: Option<Vec<String>>) -> BTreeSet<Text> {
 
 fn fields(fields: BTreeMap<String, &RawValue>) -> BTreeMap<Text, Text> {
     fields.into_iter().map(|(name, json)| (name.into(), json.get().into())).collect()
+}
+
+/// Returns the memory that the members and fields of a request take beyond their text.
+pub(super) fn name_bytes(request: &CoreRequest) -> usize {
+    let of_sibling = |sibling: &Sibling| match &sibling.value {
+        SiblingValue::Set(members) => members.len(),
+        SiblingValue::Map(fields) => fields.len(),
+        SiblingValue::Plain(_) | SiblingValue::Counter(_) => 0,
+    };
+    let names = match request.change().map(|change| &change.edit) {
+        Some(Edit::Set { insert, remove }) => insert.len() + remove.len(),
+        Some(Edit::Map { set, remove }) => set.len() + remove.len(),
+        Some(Edit::Remove(remove)) => remove.len(),
+        Some(Edit::Whole(siblings)) => siblings.iter().map(of_sibling).sum(),
+        Some(Edit::Keep | Edit::Add(_)) | None => 0,
+    };
+    names * NAME_BYTES
 }
 
 /// Waits for the memory of the sets and maps that changes will return. Once they are applied, it is too late to reject

@@ -20,7 +20,7 @@ use super::execution::executor::Executor;
 use super::execution::group::Label;
 use super::limits::STALL_TIMEOUT;
 use super::protocol::errors;
-use super::protocol::parser::{Parser, ProtocolError};
+use super::protocol::parser::{Parser, ProtocolError, charge_of};
 use super::protocol::socket::{Ended, Socket};
 use super::state::service::Service;
 use super::state::session::Session;
@@ -28,6 +28,7 @@ use super::state::statistics::Stopwatch;
 use crate::listener::{Activity, Connection, End};
 use crate::memory::Account;
 use crate::observability::spans::{self, Tracer};
+use crate::pace::Pace;
 use crate::redis::port::Port;
 use crate::security::tokens::TokenChanges;
 
@@ -37,7 +38,7 @@ pub(super) async fn serve(service: Arc<Service>, port: Port, connection: Connect
     let client = service.clients.add(port, address, local_address);
     let open = service.metrics.redis.connected(port.name());
     let (id, activity, stop) = (client.id, Activity::new(), AtomicBool::new(false));
-    let socket = Socket::new(accepted.stream, activity.clone(), Account::new(service.memory.clone()));
+    let socket = Socket::new(accepted.stream, activity.clone(), Account::current());
     let pipeline = Pipeline::new(Executor::new(&service, Session::new(client, Account::current()), socket));
     let mut running =
         pin!(spans::scope(service.runtime.tracer.as_ref().and_then(Tracer::sample), run(pipeline, &stop)));
@@ -76,7 +77,7 @@ async fn run(mut pipeline: Pipeline<'_>, stop: &AtomicBool) {
 
 /// Serves requests. Fails if the connection must close although the client may have sent more.
 async fn serve_requests(pipeline: &mut Pipeline<'_>, stop: &AtomicBool) -> io::Result<()> {
-    let mut parser = Parser::default();
+    let (mut parser, mut pace) = (Parser::default(), Pace::default());
     let mut token_changes = pipeline.executor.service.tokens.as_ref().map(|tokens| tokens.changes());
     let statistics = &pipeline.executor.service.port(pipeline.executor.session.port).statistics;
     let error = loop {
@@ -87,8 +88,10 @@ async fn serve_requests(pipeline: &mut Pipeline<'_>, stop: &AtomicBool) -> io::R
         let (bounds, socket) = (pipeline.bounds(), &mut pipeline.executor.socket);
         let mut input = socket.unread();
         let parsed = parser.next(&mut input, bounds);
-        statistics.received(socket.unread().len() - input.len());
+        let parsed_bytes = socket.unread().len() - input.len();
+        statistics.received(parsed_bytes);
         socket.leave(input.len());
+        pace.after(parsed_bytes).await;
         match parsed {
             Ok(Some(_)) if is_revoked(&mut token_changes, &mut pipeline.executor.session) => {
                 break Error::fixed("NOAUTH the token has been revoked. Closing the connection");
@@ -99,7 +102,8 @@ async fn serve_requests(pipeline: &mut Pipeline<'_>, stop: &AtomicBool) -> io::R
                 pipeline.executor.finish().await?;
                 pipeline.publish_details();
                 pipeline.executor.flush().await?;
-                let (held_bytes, socket) = (pipeline.held_bytes() + parser.bytes(), &mut pipeline.executor.socket);
+                let held_bytes = pipeline.held_bytes() + charge_of(parser.bytes(), 0);
+                let socket = &mut pipeline.executor.socket;
                 // More input may have arrived while responses were sent.
                 if socket.unread().len() > buffered {
                     continue;

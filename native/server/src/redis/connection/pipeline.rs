@@ -9,6 +9,7 @@ use quorate_redis::{Command, Error, Protocol, Reply, Spec, Step};
 
 use super::admission;
 use super::transaction::{Queue, Watches};
+use crate::pace::Pace;
 use crate::redis::commands::command::{Control, Handler};
 use crate::redis::commands::table::{self, Known};
 use crate::redis::execution::executor::Executor;
@@ -16,7 +17,7 @@ use crate::redis::execution::group::{Label, Size};
 use crate::redis::execution::strong;
 use crate::redis::limits::{ARGUMENT_BYTES_MIN, COMMAND_OVERHEAD_BYTES};
 use crate::redis::protocol::errors;
-use crate::redis::protocol::parser::{Bounds, Request, TooLarge};
+use crate::redis::protocol::parser::{Bounds, Request, TooLarge, charge_of};
 use crate::security::tokens::Role;
 
 /// An error of any method means that the connection must close.
@@ -52,7 +53,7 @@ impl<'a> Pipeline<'a> {
 
     /// Returns the memory of the transaction in progress.
     pub(crate) fn held_bytes(&self) -> usize {
-        self.queue.as_ref().map_or(0, |queue| queue.bytes) + self.watches.bytes
+        self.queue.as_ref().map_or(0, |queue| charge_of(queue.bytes, queue.commands.len())) + self.watches.bytes
     }
 
     /// Updates what `CLIENT LIST` shows.
@@ -85,7 +86,10 @@ impl<'a> Pipeline<'a> {
         let bytes_max = self.bounds().of_command(&args);
         match (known, control_of(known), &mut self.queue) {
             (_, None | Some(Control::Unwatch), Some(queue)) => match queue.push(known, args, bytes_max) {
-                Ok(()) => self.executor.respond(Label::default(), Reply::Status("QUEUED".into())).await,
+                Ok(()) => match self.executor.socket.hold(self.held_bytes()).await {
+                    Ok(()) => self.executor.respond(Label::default(), Reply::Status("QUEUED".into())).await,
+                    Err(error) => self.reject(label, errors::of_memory(error)).await,
+                },
                 Err(error) => self.reject(label, error).await,
             },
             // Boxed, so that the task of every connection stays small.
@@ -237,7 +241,7 @@ impl<'a> Pipeline<'a> {
     /// Runs the server commands of a transaction, and returns its steps. It checks each command again, because the
     /// token's rights may have changed.
     async fn steps_of(&mut self, queue: Queue, exec: &mut Label) -> Result<Vec<Step>, Error> {
-        let (mut steps, mut bytes) = (Vec::new(), 0);
+        let (mut steps, mut bytes, mut pace) = (Vec::new(), 0, Pace::default());
         for (known, args) in queue.commands {
             let (label, checked) = self.check(known, &args);
             checked?;
@@ -252,7 +256,9 @@ impl<'a> Pipeline<'a> {
                     reply => self.executor.encode(&reply.into()),
                 },
             };
-            bytes += Size::of(&step, &label).bytes;
+            let size = Size::of(&step, &label);
+            pace.after(size.charge()).await;
+            bytes += size.bytes;
             if bytes > bytes_max {
                 return Err(Error::new(format_args!(
                     "the transaction exceeds the limit of {bytes_max} bytes: split it"

@@ -45,8 +45,12 @@ impl<'a> Executor<'a> {
     /// Adds a step after all earlier ones.
     pub(crate) async fn push(&mut self, step: Step, label: Label) -> io::Result<()> {
         let size = Size::of(&step, &label);
-        if !self.group.has_capacity_for(size) {
+        // Without free memory, a pipeline runs in smaller groups.
+        if !self.group.has_capacity_for(size) || !self.socket.try_hold(self.group.size.charge() + size.charge()) {
             self.finish().await?;
+            if let Err(error) = self.socket.hold(size.charge()).await {
+                return self.respond_now(label, &Reply::Error(errors::of_memory(error))).await;
+            }
         }
         self.group.push(step, label, size);
         Ok(())
@@ -57,6 +61,11 @@ impl<'a> Executor<'a> {
         if !self.group.is_empty() {
             return self.push(self.encode(&reply), label).await;
         }
+        self.respond_now(label, &reply).await
+    }
+
+    /// Adds a response to the output. No earlier step may be waiting.
+    async fn respond_now(&mut self, label: Label, reply: &Reply) -> io::Result<()> {
         let start = self.socket.output.len();
         reply.encode(self.session.protocol, &mut self.socket.output);
         self.complete(&[label], start).await

@@ -5,7 +5,7 @@ use quorate_core::transaction::StrongKey;
 use quorate_redis::Step;
 
 use crate::redis::limits::{ARGUMENT_OVERHEAD_BYTES, GROUP_BYTES_MAX, GROUP_SCRIPTS_MAX, GROUP_STEPS_MAX};
-use crate::redis::protocol::parser::memory_of;
+use crate::redis::protocol::parser::{charge_of, memory_of};
 
 /// What is known about a step before it runs.
 #[derive(Debug, Default)]
@@ -39,6 +39,7 @@ impl Label {
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Size {
     pub(crate) bytes: usize,
+    commands: usize,
     keys: usize,
     scripts: usize,
 }
@@ -47,13 +48,24 @@ impl Size {
     pub(crate) fn of(step: &Step, label: &Label) -> Self {
         Self {
             bytes: bytes_of(step),
+            commands: 1 + label.queued.len(),
             keys: label.commands().map(|label| label.keys.len()).sum(),
             scripts: label.commands().filter(|label| label.is_script()).count(),
         }
     }
 
+    /// Returns the memory that the commands hold until they have run.
+    pub(crate) const fn charge(self) -> usize {
+        charge_of(self.bytes, self.commands)
+    }
+
     const fn plus(self, other: Self) -> Self {
-        Self { bytes: self.bytes + other.bytes, keys: self.keys + other.keys, scripts: self.scripts + other.scripts }
+        Self {
+            bytes: self.bytes + other.bytes,
+            commands: self.commands + other.commands,
+            keys: self.keys + other.keys,
+            scripts: self.scripts + other.scripts,
+        }
     }
 }
 
@@ -81,7 +93,7 @@ impl Group {
 
     /// Returns true if a step of this size may join. An empty group takes any.
     pub(crate) const fn has_capacity_for(&self, size: Size) -> bool {
-        let Size { bytes, keys, scripts } = self.size.plus(size);
+        let Size { bytes, keys, scripts, .. } = self.size.plus(size);
         let fits = bytes <= GROUP_BYTES_MAX && keys <= PROGRAM_KEYS_MAX && scripts <= GROUP_SCRIPTS_MAX;
         self.is_empty() || fits && self.steps.len() < GROUP_STEPS_MAX
     }

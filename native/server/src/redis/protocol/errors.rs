@@ -11,6 +11,7 @@ use quorate_redis::Error;
 use quorate_redis::number::NOT_AN_INTEGER;
 
 use crate::memory::Exhausted;
+use crate::redis::limits::EVENTUAL_READ_BYTES_MAX;
 
 /// The response to a write whose outcome is unknown. Clients must not retry it by themselves.
 const UNKNOWN_OUTCOME: Error = Error::fixed(
@@ -51,7 +52,7 @@ pub(crate) fn of_eventual(error: &RequestError) -> Error {
         RequestError::QuorumNotMet { .. } | RequestError::Timeout { .. } | RequestError::NotReady { .. } => {
             "CLUSTERDOWN"
         }
-        RequestError::Overloaded | RequestError::Abandoned => "TRYAGAIN",
+        RequestError::Overloaded | RequestError::HotKey { .. } | RequestError::Abandoned => "TRYAGAIN",
         RequestError::WrongType { found: None, needed: Some(CrdtType::Counter) } => return NOT_AN_INTEGER,
         RequestError::WrongType { .. } => return Error::WRONG_TYPE,
         RequestError::Overflow => return Error::OVERFLOW,
@@ -61,6 +62,11 @@ pub(crate) fn of_eventual(error: &RequestError) -> Error {
         _ => "ERR",
     };
     Error(format!("{code} {error}").into())
+}
+
+/// Returns the error for a command that exceeds the eventual port's limit on values.
+pub(crate) fn reads_too_much() -> Error {
+    Error::new(format_args!("the values of these keys exceed {EVENTUAL_READ_BYTES_MAX} bytes: name fewer keys at once"))
 }
 
 pub(crate) fn of_list(error: &ListError) -> Error {

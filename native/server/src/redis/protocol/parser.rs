@@ -6,7 +6,8 @@ use quorate_redis::number::integer;
 
 use super::inline;
 use crate::redis::limits::{
-    ARGUMENT_OVERHEAD_BYTES, BULK_BYTES_MAX, LINE_BYTES_MAX, UNAUTHENTICATED_ARGUMENTS_MAX, UNAUTHENTICATED_BYTES_MAX,
+    ARGUMENT_OVERHEAD_BYTES, BULK_BYTES_MAX, COMMAND_STATE_BYTES, LINE_BYTES_MAX, UNAUTHENTICATED_ARGUMENTS_MAX,
+    UNAUTHENTICATED_BYTES_MAX,
 };
 
 /// The arguments for which space is allocated before they arrive.
@@ -77,6 +78,12 @@ pub(crate) enum ProtocolError {
 /// Returns the memory that the arguments of a command take.
 pub(crate) fn memory_of(args: &[Bytes]) -> usize {
     args.iter().map(|arg| arg.len() + ARGUMENT_OVERHEAD_BYTES).sum()
+}
+
+/// Returns the charge for commands that wait for their execution, given the [`memory_of`] their arguments. The stored
+/// names of their keys take as much again.
+pub(crate) const fn charge_of(bytes: usize, commands: usize) -> usize {
+    2 * bytes + commands * COMMAND_STATE_BYTES
 }
 
 /// The state between two reads.

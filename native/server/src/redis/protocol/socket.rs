@@ -37,6 +37,8 @@ pub(crate) struct Socket {
     activity: Arc<Mutex<Activity>>,
     /// The memory of the input, and of the commands that wait for their execution.
     account: Arc<Account>,
+    /// The part of it for those commands.
+    held_bytes: usize,
 }
 
 /// The reason why no more input comes.
@@ -49,7 +51,7 @@ pub(crate) enum Ended {
 impl Socket {
     pub(crate) fn new(stream: Box<dyn Duplex>, activity: Arc<Mutex<Activity>>, account: Arc<Account>) -> Self {
         let input = Vec::with_capacity(BUFFER_BYTES);
-        Self { stream, input, consumed: 0, output: Vec::new(), has_ended: false, activity, account }
+        Self { stream, input, consumed: 0, output: Vec::new(), has_ended: false, activity, account, held_bytes: 0 }
     }
 
     /// Returns the input that has not been parsed.
@@ -60,6 +62,26 @@ impl Socket {
     /// Consumes all input but the last `count` bytes.
     pub(crate) const fn leave(&mut self, count: usize) {
         self.consumed = self.input.len() - count;
+    }
+
+    /// Raises the charge for parsed commands to about `bytes`, if the memory is free.
+    pub(crate) fn try_hold(&mut self, bytes: usize) -> bool {
+        // Rounding down keeps small commands from waiting, and most of a pipeline from locking the pool.
+        let bytes = bytes - bytes % UNCHARGED_BYTES;
+        let is_granted = bytes <= self.held_bytes || self.account.try_hold_input(self.input.capacity() + bytes);
+        if is_granted {
+            self.held_bytes = self.held_bytes.max(bytes);
+        }
+        is_granted
+    }
+
+    /// Like [`Self::try_hold`], but waits for the memory.
+    pub(crate) async fn hold(&mut self, bytes: usize) -> Result<(), Exhausted> {
+        if !self.try_hold(bytes) {
+            self.account.hold_input(self.input.capacity() + bytes).await?;
+            self.held_bytes = bytes;
+        }
+        Ok(())
     }
 
     /// Waits for more input. `held_bytes` is the memory of unfinished commands and transactions.
@@ -74,12 +96,13 @@ impl Socket {
             length if length == self.input.capacity() => 2 * length,
             length => self.input.capacity().min(BUFFER_BYTES.max(4 * length)),
         };
-        let total = Some(capacity + held_bytes).filter(|total| *total > UNCHARGED_BYTES).unwrap_or(0);
-        self.account.resize(total, self.account.spent()).await.map_err(Ended::OutOfMemory)?;
+        self.held_bytes = held_bytes;
+        let total = capacity + held_bytes;
+        self.account.hold_input(total).await.map_err(Ended::OutOfMemory)?;
         self.input.shrink_to(capacity);
         self.input.reserve_exact(capacity - self.input.len());
         // An idle connection is never stalled, unless it holds memory that others may need.
-        locked(&self.activity).await_request(is_within_command || !self.input.is_empty(), total > 0);
+        locked(&self.activity).await_request(is_within_command || !self.input.is_empty(), total > UNCHARGED_BYTES);
         let read = poll_fn(|context| match stop.load(Ordering::Relaxed) {
             true => Poll::Ready(Ok(0)),
             false => self.poll_read(context),
@@ -108,7 +131,7 @@ impl Socket {
     /// Doubles the input buffer, if it stays within `bytes_max` and the memory is free.
     fn grow(&mut self, bytes_max: usize) -> bool {
         let capacity = self.input.capacity();
-        let is_granted = 2 * capacity <= bytes_max && self.account.try_add(capacity);
+        let is_granted = 2 * capacity <= bytes_max && self.account.try_hold_input(2 * capacity + self.held_bytes);
         if is_granted {
             self.input.reserve_exact(2 * capacity - self.input.len());
         }

@@ -3,6 +3,7 @@
 pub(super) mod clients;
 pub(super) mod combiner;
 pub(super) mod cursors;
+pub(super) mod extra_changes;
 pub(super) mod key_counts;
 pub(super) mod quorum;
 pub(super) mod script_cache;

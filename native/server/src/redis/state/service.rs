@@ -14,6 +14,7 @@ use quorate_redis::Error;
 use super::clients::Clients;
 use super::combiner::Combiner;
 use super::cursors::Cursors;
+use super::extra_changes::ExtraChanges;
 use super::key_counts::KeyCounts;
 use super::quorum::Quorum;
 use super::script_cache::ScriptCache;
@@ -52,6 +53,7 @@ pub(crate) struct Service {
     pub(crate) clients: Clients,
     pub(crate) cursors: Cursors,
     pub(crate) scripts: ScriptCache,
+    pub(crate) extra_changes: ExtraChanges,
     combiner: Combiner,
 }
 
@@ -76,6 +78,7 @@ impl Service {
             clients: Clients::default(),
             cursors: Cursors::new(runtime.instance()),
             scripts: ScriptCache::default(),
+            extra_changes: ExtraChanges::default(),
             combiner: Combiner::start(runtime.clone()),
             settings,
             runtime,

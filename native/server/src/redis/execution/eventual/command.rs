@@ -6,7 +6,7 @@ use std::hash::{BuildHasher as _, RandomState};
 use quorate_core::change::{Change, Edit, Expiry};
 use quorate_core::config::{Strategies, Strategy};
 use quorate_core::id::Key;
-use quorate_core::shard::{Request, Success};
+use quorate_core::shard::Request;
 use quorate_core::time::WallTime;
 use quorate_core::transaction::{Execution, Snapshot, StrongKey, Write};
 use quorate_redis::key::{self, stored_name};
@@ -14,10 +14,12 @@ use quorate_redis::object::type_name;
 use quorate_redis::{Batch, Command, Error, Protocol, Spec, Step, table};
 
 use super::kind::{self, Kind};
+use super::reads::Reads;
 use super::requests::{self, Response};
+use crate::commuting::Commuting;
 use crate::epoch;
-use crate::redis::divisible;
-use crate::redis::limits::INLINE_WORK_MAX;
+use crate::memory::OPERATION_BYTES;
+use crate::redis::limits::{EVENTUAL_REQUESTS_MAX, INLINE_WORK_MAX};
 use crate::redis::protocol::parser::memory_of;
 
 /// A command that the eventual port supports.
@@ -40,8 +42,19 @@ impl KeyCommand {
         Ok(Self { spec, kind: Kind::of(spec, &command.args, epoch::corrected_ms())?, command, keys })
     }
 
-    pub(super) fn is_divisible(&self) -> bool {
-        self.keys.len() > 1 && divisible::is_command(self.spec.name.as_bytes())
+    /// Returns the memory that its execution takes, without the values that it reads. Its arguments are copied into
+    /// requests, rows and messages.
+    pub(super) fn memory(&self) -> usize {
+        self.keys.len().min(EVENTUAL_REQUESTS_MAX) * OPERATION_BYTES + 2 * memory_of(&self.command.args)
+    }
+
+    /// Returns what it does to each of its keys, as far as other commands can share a wave with that.
+    pub(super) fn commuting(&self) -> Commuting {
+        match self.kind {
+            Kind::Read => Commuting::reads(),
+            Kind::Change if let Ok((_, request)) = self.change(epoch::corrected_ms()) => Commuting::of(&request),
+            _ => Commuting::default(),
+        }
     }
 
     fn changes_ttl(&self) -> bool {
@@ -91,17 +104,19 @@ impl KeyCommand {
     }
 
     /// Returns the state of its keys, from the results of reading [`Self::read_keys`].
-    pub(super) fn snapshot(&self, reads: &[Success], now_ms: u64) -> Snapshot {
-        let item = |(key, read): (&Key, &Success)| Some((strong_key(key)?, requests::newest(read, now_ms)?));
-        let items = self.keys.iter().zip(reads).filter_map(item).collect();
+    pub(super) fn snapshot(&self, reads: &Reads, now_ms: u64) -> Snapshot {
+        let item = |key| reads.item(key, now_ms).and_then(|item| Some((strong_key(key)?, item)));
+        let items = self.read_keys().iter().filter_map(item).collect();
         Snapshot { clock_ms: now_ms, wall: WallTime(now_ms), items, has_watched_change: false }
     }
 
-    /// Returns true if it reads collections that are too large to evaluate it on the connection's thread.
+    /// Returns true if it reads too many keys, or too large collections, to evaluate it on the connection's thread.
     pub(super) fn is_slow(&self, snapshot: &Snapshot) -> bool {
         let collections = snapshot.items.values().filter(|item| type_name(&item.value.content_type) != "string");
         let bytes: usize = collections.map(|item| item.value.bytes.len()).sum();
-        self.kind == Kind::Read && bytes.saturating_mul(memory_of(&self.command.args)) > INLINE_WORK_MAX
+        let has_large_collections = bytes.saturating_mul(memory_of(&self.command.args)) > INLINE_WORK_MAX;
+        let has_many_arguments = self.command.args.len() > 2 * EVENTUAL_REQUESTS_MAX;
+        self.kind == Kind::Read && (has_large_collections || has_many_arguments)
     }
 
     /// Evaluates the command. A TTL that it sets is written even if the key seems to have it already, because it must win
@@ -119,7 +134,7 @@ impl KeyCommand {
         &self,
         writes: Vec<(StrongKey, Write)>,
         snapshot: &Snapshot,
-        reads: &[Success],
+        reads: &Reads,
     ) -> Result<Vec<Request>, Error> {
         if self.kind == Kind::Read {
             return Ok(Vec::new());
@@ -127,9 +142,9 @@ impl KeyCommand {
         // The last write of a key decides.
         let mut writes: BTreeMap<StrongKey, Write> = writes.into_iter().collect();
         let (mut requests, now_ms) = (Vec::new(), snapshot.clock_ms);
-        for (index, key) in self.keys.iter().enumerate() {
+        for key in &self.keys {
             let name = strong_key(key).ok_or_else(key::too_long)?;
-            let write = |item| requests::write(key, item, reads.get(index), now_ms);
+            let write = |item| requests::write(key, item, reads.context(key), now_ms);
             requests.push(match (writes.remove(&name), snapshot.items.get(&name)) {
                 // `HSETNX` has checked its condition, and must write only its own field.
                 (Some(Write::Put(_)), _) if self.spec.change.is_some() => self.change(now_ms)?.1,
@@ -167,11 +182,11 @@ mod tests {
 
     /// Returns the requests of a command whose keys hold `value`.
     fn requests(command: &KeyCommand, value: Option<Value>) -> Vec<Request> {
-        let mut snapshot = command.snapshot(&[], epoch::corrected_ms());
+        let mut snapshot = command.snapshot(&Reads::default(), epoch::corrected_ms());
         let item = value.map(|value| Item { value, deadline_ms: None });
         snapshot.items.extend(strong_key(&command.keys[0]).zip(item));
         let writes = command.evaluate(&command.batch(Protocol::Resp2, 9), &snapshot).writes;
-        command.requests(writes, &snapshot, &[]).expect("valid requests")
+        command.requests(writes, &snapshot, &Reads::default()).expect("valid requests")
     }
 
     #[test]
@@ -184,12 +199,12 @@ mod tests {
             ("GETEX k", Some(5), 0),
         ] {
             let command = command(text).expect(text);
-            let mut snapshot = command.snapshot(&[], 0);
+            let mut snapshot = command.snapshot(&Reads::default(), 0);
             snapshot
                 .items
                 .extend(strong_key(&command.keys[0]).zip(Some(Item { value: Value::json("1"), deadline_ms })));
             let writes = command.evaluate(&command.batch(Protocol::Resp2, 9), &snapshot).writes;
-            let requests = command.requests(writes, &snapshot, &[]).expect(text);
+            let requests = command.requests(writes, &snapshot, &Reads::default()).expect(text);
             let changes: Vec<_> = requests.iter().map(|one| (one.change().is_some(), one.ttl_ms)).collect();
             assert_eq!(changes, vec![(true, deadline_ms); expected], "{text}");
         }

@@ -3,37 +3,47 @@
 //! in order for each key.
 //!
 //! ```text
-//! wave      executes commands that share no key
-//! command   what a command must read, and the requests for its writes
-//! kind      how a command uses its keys
-//! requests  builds the requests, and reads their results
+//! selection  the commands that run together, as a wave
+//! wave       executes them
+//! parts      divides a large command
+//! command    what a command must read, and the requests for its writes
+//! kind       how a command uses its keys
+//! reads      the values that a wave has read
+//! requests   builds the writes, and reads their results
 //! ```
 
 mod command;
 mod kind;
+mod parts;
+mod reads;
 mod requests;
+mod selection;
 mod wave;
 
-use std::collections::{HashSet, VecDeque};
+use std::collections::VecDeque;
 use std::mem::{replace, take};
 
 use bytes::Bytes;
-use quorate_core::id::Key;
-use quorate_redis::{Command, Error, Protocol, Reply, Step};
+use quorate_redis::{Error, Protocol, Reply, Step};
 
 use self::command::KeyCommand;
-use self::kind::Kind;
+use self::parts::Parts;
+use self::selection::Selection;
 use self::wave::{Outcome, Wave};
-use crate::redis::divisible;
-use crate::redis::limits::{
-    EVENTUAL_REQUESTS_MAX, EVENTUAL_RESPONSE_BYTES_MAX, EVENTUAL_UNSENT_BYTES_MAX, WAVE_COMMANDS_MAX,
-};
+use crate::redis::limits::{EVENTUAL_RESPONSE_BYTES_MAX, EVENTUAL_UNSENT_BYTES_MAX, WAVE_BYTES_MAX, WAVE_COMMANDS_MAX};
 use crate::redis::protocol::errors;
 use crate::redis::state::service::Service;
 use crate::redis::state::session::Session;
 
 const SKIPPED: Error =
     Error::fixed("ERR the outcome of an earlier write is unknown, so this command was not executed: reconnect");
+
+/// A command that has no response yet.
+enum Pending {
+    Whole(KeyCommand),
+    /// Its parts run alone, after all earlier commands and before all later ones.
+    Parts(Box<Parts>),
+}
 
 /// The steps that have not been responded to.
 pub(crate) struct Group {
@@ -44,8 +54,8 @@ pub(crate) struct Group {
     response_bytes: usize,
     /// The index after the last response of each step.
     step_ends: VecDeque<usize>,
-    /// Each command with the index of its response, in order. The parts of a command share their index.
-    pending: VecDeque<(usize, KeyCommand)>,
+    /// Each command with the index of its response, in order.
+    pending: VecDeque<(usize, Pending)>,
     /// The most commands in a wave.
     width: usize,
 }
@@ -77,7 +87,7 @@ impl Group {
                 break;
             }
             match self.check(session, mark, first_end).await {
-                Ok(()) => self.run_wave(service, session, self.width.min(count)).await,
+                Ok(()) => self.run_next(service, session, self.width.min(count)).await,
                 Err(error) => self.fail_pending(end, &error),
             }
         }
@@ -92,26 +102,25 @@ impl Group {
         count
     }
 
-    async fn run_wave(&mut self, service: &Service, session: &mut Session, width: usize) {
-        // The parts of a command run one at a time.
-        let width = (1..width).find(|at| self.pending[at - 1].0 == self.pending[*at].0).unwrap_or(width);
-        let (places, commands): (Vec<_>, Vec<_>) = take_independent(&mut self.pending, width).into_iter().unzip();
-        let outcomes = Wave::new(service, session).execute(&commands).await;
+    /// Runs the next wave, of at most `width` commands, or the next part of a large command.
+    async fn run_next(&mut self, service: &Service, session: &mut Session, width: usize) {
+        let is_divided = |(_, pending): &mut (usize, Pending)| matches!(pending, Pending::Parts(_));
+        let outcomes = match self.pending.pop_front_if(is_divided) {
+            Some((place, Pending::Parts(parts))) => self.run_part(service, session, place, parts).await,
+            _ => self.run_wave(service, session, width).await,
+        };
         let mut unknown = usize::MAX;
-        for ((place, command), outcome) in places.into_iter().zip(commands).zip(outcomes) {
+        for (place, outcome) in outcomes {
             match outcome {
                 Outcome::Done(response) => self.set(place, response),
-                Outcome::Failed(error) => self.fail_command(place, &command, error),
+                Outcome::Failed(error) => self.fail(place, error),
                 Outcome::Unknown(error) => {
                     session.is_closing = true;
                     unknown = unknown.min(place);
                     self.fail(place, error);
                 }
-                Outcome::Deferred => {
-                    self.width = 1;
-                    self.insert(place, command);
-                }
-                Outcome::TooLarge => self.split(place, &command.command),
+                // It is pending again.
+                Outcome::TooLarge => {}
             }
         }
         // Earlier commands still run, as they would have without a pipeline.
@@ -120,17 +129,92 @@ impl Group {
         }
     }
 
+    async fn run_wave(&mut self, service: &Service, session: &Session, width: usize) -> Vec<(usize, Outcome)> {
+        let mut selection = Selection::new(&service.extra_changes);
+        let (places, commands) = self.take_wave(&mut selection, width);
+        let outcomes = Wave::new(service, session, &commands).execute().await;
+        let is_alone = commands.len() == 1;
+        for ((place, command), outcome) in places.iter().zip(commands).zip(&outcomes) {
+            match outcome {
+                Outcome::TooLarge if is_alone => {
+                    let mut parts = Parts::new(command.command);
+                    parts.narrow();
+                    self.insert(*place, Pending::Parts(Box::new(parts)));
+                }
+                Outcome::TooLarge => {
+                    self.width = 1;
+                    self.insert(*place, Pending::Whole(command));
+                }
+                Outcome::Done(_) | Outcome::Failed(_) | Outcome::Unknown(_) => {}
+            }
+        }
+        places.into_iter().zip(outcomes).collect()
+    }
+
+    /// Removes those of the first `width` commands that can run together, and returns them with their places.
+    fn take_wave(&mut self, selection: &mut Selection<'_>, width: usize) -> (Vec<usize>, Vec<KeyCommand>) {
+        let (mut places, mut commands, mut blocked) = (Vec::new(), Vec::new(), Vec::new());
+        let mut memory = 0;
+        for _ in 0..width {
+            let is_whole = |(_, pending): &mut (usize, Pending)| matches!(pending, Pending::Whole(_));
+            let Some((place, Pending::Whole(command))) = self.pending.pop_front_if(is_whole) else { break };
+            memory += command.memory();
+            if width == 1 || selection.admits(&command) {
+                places.push(place);
+                commands.push(command);
+            } else {
+                blocked.push((place, Pending::Whole(command)));
+            }
+            if memory >= WAVE_BYTES_MAX {
+                break;
+            }
+        }
+        blocked.into_iter().rev().for_each(|command| self.pending.push_front(command));
+        (places, commands)
+    }
+
+    /// Runs the next part of a command. Returns the command's outcome if it has ended.
+    async fn run_part(
+        &mut self,
+        service: &Service,
+        session: &Session,
+        place: usize,
+        mut parts: Box<Parts>,
+    ) -> Vec<(usize, Outcome)> {
+        let outcome = match KeyCommand::new(parts.next_part()) {
+            Ok(part) => Wave::new(service, session, &[part]).execute().await.swap_remove(0),
+            Err(error) => Outcome::Failed(error),
+        };
+        let end = match outcome {
+            Outcome::Done(response) => {
+                parts.advance(&response).map(|end| end.map_or_else(Outcome::Failed, Outcome::Done))
+            }
+            Outcome::Failed(error) => Some(Outcome::Failed(parts.failure(error))),
+            Outcome::Unknown(_) => Some(outcome),
+            Outcome::TooLarge => {
+                parts.narrow();
+                None
+            }
+        };
+        if let Some(outcome) = end {
+            return vec![(place, outcome)];
+        }
+        self.insert(place, Pending::Parts(parts));
+        Vec::new()
+    }
+
     fn add(&mut self, step: Step) {
         let place = self.responses.len();
         self.responses.push(Bytes::new());
         match step {
             Step::Reply(response) => self.set(place, response),
-            Step::Command(command)
-                if command.args.len() > EVENTUAL_REQUESTS_MAX && divisible::is_command(&command.args[0]) =>
-            {
-                self.split(place, &command);
+            Step::Command(command) if parts::is_divisible(&command) && parts::is_large(&command) => {
+                self.insert(place, Pending::Parts(Box::new(Parts::new(command))));
             }
-            Step::Command(command) => self.add_command(place, command),
+            Step::Command(command) => match KeyCommand::new(command) {
+                Ok(command) => self.insert(place, Pending::Whole(command)),
+                Err(error) => self.fail(place, error),
+            },
             Step::Exec { steps, .. } => {
                 self.set(place, format!("*{}\r\n", steps.len()).into());
                 steps.into_iter().for_each(|step| self.add(step));
@@ -138,20 +222,8 @@ impl Group {
         }
     }
 
-    fn add_command(&mut self, place: usize, command: Command) {
-        match KeyCommand::new(command) {
-            Ok(command) => self.insert(place, command),
-            Err(error) => self.fail(place, error),
-        }
-    }
-
-    fn insert(&mut self, place: usize, command: KeyCommand) {
+    fn insert(&mut self, place: usize, command: Pending) {
         self.pending.insert(self.pending.partition_point(|(other, _)| *other < place), (place, command));
-    }
-
-    /// Adds the parts of a divisible command.
-    fn split(&mut self, place: usize, command: &Command) {
-        divisible::split(command).rev().for_each(|part| self.add_command(place, part));
     }
 
     /// Checks that more commands may run. The values of the last wave are dropped, so only the responses stay charged.
@@ -163,80 +235,31 @@ impl Group {
                  executed: split the transaction"
             )));
         }
-        let held = mark + self.response_bytes;
+        let mut held = mark + self.response_bytes;
+        if let Some((_, Pending::Parts(parts))) = self.pending.front() {
+            held += parts.response_bytes();
+        }
         session.account.resize(held, held).await.map_err(errors::of_memory)
     }
 
-    /// Sets a response. The counts of a command's parts add up.
-    fn set(&mut self, place: usize, mut response: Bytes) {
-        let earlier = &self.responses[place];
-        if earlier.starts_with(b":") && response.starts_with(b":") {
-            let total: i64 = divisible::counts(earlier).chain(divisible::counts(&response)).sum();
-            response = format!(":{total}\r\n").into();
-        }
-        self.response_bytes = self.response_bytes - earlier.len() + response.len();
+    fn set(&mut self, place: usize, response: Bytes) {
+        self.response_bytes += response.len();
         self.responses[place] = response;
     }
 
-    /// Responds with an error, and drops the remaining parts of the command.
     fn fail(&mut self, place: usize, error: Error) {
         let mut response = Vec::new();
         Reply::Error(error).encode(self.protocol, &mut response);
         self.set(place, response.into());
-        let [from, to] = [place, place + 1].map(|end| self.pending.partition_point(|(other, _)| *other < end));
-        self.pending.drain(from..to);
-    }
-
-    fn fail_command(&mut self, place: usize, command: &KeyCommand, error: Error) {
-        let deleted = divisible::counts(&self.responses[place]).filter(|_| command.kind == Kind::Delete).sum();
-        self.fail(place, errors::after_deleting(deleted, error));
     }
 
     /// Fails the commands whose responses come before `end`.
     fn fail_pending(&mut self, end: usize, error: &Error) {
-        while let Some((place, command)) = self.pending.pop_front_if(|(place, _)| *place < end) {
-            self.fail_command(place, &command, error.clone());
-        }
-    }
-}
-
-/// Removes and returns those of the first `width` commands that share no key with an earlier one.
-fn take_independent(pending: &mut VecDeque<(usize, KeyCommand)>, width: usize) -> Vec<(usize, KeyCommand)> {
-    if width == 1 || pending.len() == 1 {
-        return pending.pop_front().into_iter().collect();
-    }
-    let mut used: HashSet<Key> = HashSet::new();
-    let (independent, blocked): (Vec<_>, Vec<_>) = pending
-        .drain(..width.min(pending.len()))
-        .partition(|(_, command)| command.keys.iter().filter(|key| !used.insert((*key).clone())).count() == 0);
-    blocked.into_iter().rev().for_each(|command| pending.push_front(command));
-    independent
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_command_waits_for_every_earlier_one_on_its_keys() {
-        type Rounds<'a> = &'a [&'a [usize]];
-        let cases: [(&[&str], usize, Rounds<'_>); 4] = [
-            (&["a", "b", "c"], 9, &[&[0, 1, 2]]),
-            (&["a", "a", "b", "b"], 9, &[&[0, 2], &[1, 3]]),
-            (&["a", "a b", "b", "c c"], 9, &[&[0, 3], &[1], &[2]]),
-            (&["a", "b", "c"], 2, &[&[0, 1], &[2]]),
-        ];
-        for (keys, width, expected) in cases {
-            let command = |keys: &&'static str| {
-                let args = std::iter::once("mget").chain(keys.split(' ')).map(Bytes::from).collect();
-                KeyCommand::new(Command { database: 0, args }).expect("a valid command")
-            };
-            let mut pending: VecDeque<_> = keys.iter().map(command).enumerate().collect();
-            for wave in expected {
-                let taken: Vec<_> = take_independent(&mut pending, width).iter().map(|(place, _)| *place).collect();
-                assert_eq!(taken, *wave, "{keys:?}");
+        while let Some((place, pending)) = self.pending.pop_front_if(|(place, _)| *place < end) {
+            match pending {
+                Pending::Whole(_) => self.fail(place, error.clone()),
+                Pending::Parts(parts) => self.fail(place, parts.failure(error.clone())),
             }
-            assert!(pending.is_empty(), "{keys:?}");
         }
     }
 }

@@ -43,23 +43,10 @@ fn counter(success: &Success) -> Option<i64> {
     values.find(|value| CrdtType::of(&value.content_type) == Some(CrdtType::Counter)).and_then(Value::integer)
 }
 
-/// Returns the newest sibling, unless it has expired or was deleted. Older ones never take its place.
-///
-/// The coordinator has decided that by its clock, which also decides the next write. So a value that it has returned
-/// has at least a millisecond left, whatever `now_ms` says.
-pub(super) fn newest(read: &Success, now_ms: u64) -> Option<Item> {
-    let (_, version) = read.set.newest_value()?;
-    let deadline_ms = version.value.expires_at().map(|at| at.0.max(now_ms + 1));
-    Some(Item { value: version.value.value()?.clone(), deadline_ms })
-}
-
-/// Returns the request that writes a key, or deletes it. It replaces the versions of `read`, if that found a value.
-/// Otherwise it has no context, which would not cover expired values.
-pub(super) fn write(key: &Key, item: Option<Item>, read: Option<&Success>, now_ms: u64) -> Result<Request, Error> {
+/// Returns the request that writes a key, or deletes it.
+pub(super) fn write(key: &Key, item: Option<Item>, context: Option<String>, now_ms: u64) -> Result<Request, Error> {
     let ttl_ms = item.as_ref().and_then(|item| item.deadline_ms).map(|at| ttl_ms(at, now_ms)).transpose()?;
-    let read = read.filter(|read| read.set.newest_value().is_some());
-    let write = Request::write(key.clone(), item.map(|item| item.value), read.map(|read| read.context.clone()));
-    Ok(Request { ttl_ms, ..write })
+    Ok(Request { ttl_ms, ..Request::write(key.clone(), item.map(|item| item.value), context) })
 }
 
 /// Returns the request for a change.

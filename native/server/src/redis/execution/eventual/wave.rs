@@ -1,4 +1,4 @@
-//! Executes commands that share no key: all their reads at once, and then all their writes.
+//! Executes commands that share no key, or commute: all their reads at once, and then all their writes.
 
 use std::ops::Range;
 use std::sync::Arc;
@@ -6,16 +6,19 @@ use std::sync::Arc;
 use bytes::Bytes;
 use quorate_core::config::Strategies;
 use quorate_core::error::RequestError;
-use quorate_core::shard::{Reply, Request, Success};
+use quorate_core::shard::{Reply, Request};
 use quorate_core::transaction::Execution;
 use quorate_redis::{Error, Task};
 
 use super::command::KeyCommand;
 use super::kind::Kind;
+use super::parts::is_divisible;
+use super::reads::Reads;
 use super::requests::Response;
 use crate::epoch;
 use crate::memory::Account;
-use crate::redis::limits::EVENTUAL_READ_BYTES_MAX;
+use crate::pace::Pace;
+use crate::redis::limits::{EVENTUAL_READ_BYTES_MAX, WAVE_WAIT_BYTES_MAX};
 use crate::redis::port::Port;
 use crate::redis::protocol::errors;
 use crate::redis::state::service::Service;
@@ -30,38 +33,34 @@ pub(super) enum Outcome {
     Failed(Error),
     /// One of its writes may still take effect.
     Unknown(Error),
-    /// It changed nothing, and must run again on its own: the other commands took the memory for its values.
-    Deferred,
-    /// It changed nothing, and must run in parts: its values exceed the limit.
+    /// It changed nothing, because its values were too large. It must run again on its own, or in parts if it was alone.
     TooLarge,
 }
+
+/// The response of a command and the writes on which it depends, or its outcome if it cannot run.
+type Plan = Result<(Response, Vec<Request>), Outcome>;
 
 pub(super) struct Wave<'a> {
     service: &'a Service,
     session: &'a Session,
+    commands: &'a [KeyCommand],
     budget: ReplyBudget,
 }
 
 impl<'a> Wave<'a> {
-    pub(super) fn new(service: &'a Service, session: &'a Session) -> Self {
-        Self { service, session, budget: budget(&session.account) }
+    pub(super) fn new(service: &'a Service, session: &'a Session, commands: &'a [KeyCommand]) -> Self {
+        Self { service, session, commands, budget: budget(&session.account) }
     }
 
     /// Returns the outcome of each command.
-    pub(super) async fn execute(mut self, commands: &[KeyCommand]) -> Vec<Outcome> {
-        let read = async { Ok::<_, Error>((self.strategies(commands).await?, self.read(commands).await?)) };
-        let (strategies, reads) = match read.await {
-            Ok(read) => read,
-            Err(error) => return commands.iter().map(|_| Outcome::Failed(error.clone())).collect(),
+    pub(super) async fn execute(mut self) -> Vec<Outcome> {
+        let plans = match self.plan().await {
+            Ok(plans) => plans,
+            Err(error) => return self.commands.iter().map(|_| Outcome::Failed(error.clone())).collect(),
         };
-        let (mut reads, mut writes, mut evaluated) = (reads.into_iter(), Vec::new(), Vec::new());
-        for command in commands {
-            let reads: Vec<Reply> = reads.by_ref().take(command.read_keys().len()).collect();
-            let result = match command.check_strategy(&strategies) {
-                Ok(()) => self.evaluate(command, reads.into_iter().collect(), commands.len() == 1).await,
-                Err(error) => Err(Outcome::Failed(error)),
-            };
-            evaluated.push(result.map(|(response, requests)| {
+        let (mut writes, mut planned) = (Vec::new(), Vec::new());
+        for plan in plans {
+            planned.push(plan.map(|(response, requests)| {
                 let first = writes.len();
                 writes.extend(requests);
                 (response, first..writes.len())
@@ -72,54 +71,101 @@ impl<'a> Wave<'a> {
             Ok((response, range)) => self.conclude(response, &written[range]),
             Err(outcome) => outcome,
         };
-        evaluated.into_iter().map(conclude).collect()
+        planned.into_iter().map(conclude).collect()
     }
 
     /// Returns the cluster's strategies, if a command depends on them.
-    async fn strategies(&self, commands: &[KeyCommand]) -> Result<Strategies, Error> {
-        if commands.iter().all(|command| command.kind != Kind::ReadModifyWrite) {
+    async fn strategies(&self) -> Result<Strategies, Error> {
+        if self.commands.iter().all(|command| command.kind != Kind::ReadModifyWrite) {
             return Ok(Strategies::default());
         }
         self.service.runtime.node(|node| node.cluster_config().strategies).await.map_err(Error::new)
     }
 
-    /// Reads the keys of all commands. A lone command waits for the memory that its values need.
-    async fn read(&mut self, commands: &[KeyCommand]) -> Result<Vec<Reply>, Error> {
+    /// Returns true if the commands can run again with fewer keys at a time.
+    fn can_narrow(&self) -> bool {
+        self.commands.len() > 1 || is_divisible(&self.commands[0].command)
+    }
+
+    /// Reads and evaluates the commands. If there is no memory for their values, it waits without them, and reads again.
+    async fn plan(&mut self) -> Result<Vec<Plan>, Error> {
+        let strategies = self.strategies().await?;
         let account = &self.session.account;
-        let mark = account.spent();
+        let memory = self.commands.iter().map(KeyCommand::memory).sum();
+        account.spend(memory).await.map_err(errors::of_memory)?;
+        let (mark, mut has_waited) = (account.spent(), false);
         loop {
-            let requests = commands.iter().flat_map(KeyCommand::read_keys).cloned().map(Request::get).collect();
-            let replies = self.service.eventual(requests, &self.budget).await;
-            if commands.len() > 1 || commands[0].is_divisible() || !account.is_refused() {
-                return Ok(replies);
+            let plans = self.evaluate_all(&strategies, memory).await;
+            let should_narrow = has_waited || account.spent() - mark > WAVE_WAIT_BYTES_MAX;
+            if !account.is_refused() || should_narrow && self.can_narrow() {
+                return Ok(plans);
             }
-            drop(replies);
+            drop(plans);
             account.prepare_retry(mark).await.map_err(errors::of_memory)?;
             self.budget = budget(account);
+            has_waited = true;
         }
     }
 
-    /// Returns the response of a command and the writes on which it depends, or its outcome if it cannot run.
-    async fn evaluate(
-        &self,
-        command: &KeyCommand,
-        reads: Result<Vec<Success>, RequestError>,
-        is_alone: bool,
-    ) -> Result<(Response, Vec<Request>), Outcome> {
-        let lacks_memory = self.budget.is_spent() || self.session.account.is_refused();
-        let result = match reads {
-            Ok(reads) => self.run(command, &reads).await,
-            Err(RequestError::Overloaded) if lacks_memory && !is_alone => return Err(Outcome::Deferred),
-            Err(RequestError::Overloaded) if lacks_memory && command.is_divisible() => return Err(Outcome::TooLarge),
-            Err(RequestError::Overloaded) if lacks_memory => Err(Error::new(format_args!(
-                "the values of these keys exceed {EVENTUAL_READ_BYTES_MAX} bytes: name fewer keys at once"
-            ))),
-            Err(error) => Err(errors::of_eventual(&error)),
-        };
-        result.map_err(Outcome::Failed)
+    /// Reads the keys, and evaluates the commands until one is too large. `memory` is their charge without the values.
+    async fn evaluate_all(&self, strategies: &Strategies, memory: usize) -> Vec<Plan> {
+        let keys = self.commands.iter().flat_map(KeyCommand::read_keys).collect();
+        let reads = Reads::of(self.service, keys, &self.budget).await;
+        let mut charged_bytes = memory + reads.bytes();
+        let mut response_bytes = 0;
+        let mut is_full = false;
+        let (mut plans, mut pace) = (Vec::with_capacity(self.commands.len()), Pace::default());
+        for command in self.commands {
+            // A read must not overtake a postponed one of the same key.
+            if is_full && !command.read_keys().is_empty() {
+                plans.push(Err(Outcome::TooLarge));
+                continue;
+            }
+            let mut plan = self.evaluate(command, strategies, &reads, &mut pace).await;
+            if let Ok((Response::Encoded(response), _)) = &plan
+                && !command.read_keys().is_empty()
+            {
+                // Responses can repeat a value any number of times. Each is copied to the output.
+                response_bytes += response.len();
+                if response_bytes > charged_bytes
+                    && !self.session.account.try_spend(2 * (response_bytes - charged_bytes))
+                {
+                    plan = Err(Outcome::TooLarge);
+                }
+                charged_bytes = charged_bytes.max(response_bytes);
+            }
+            is_full |= matches!(plan, Err(Outcome::TooLarge)) || response_bytes > EVENTUAL_READ_BYTES_MAX;
+            plans.push(plan);
+        }
+        plans
     }
 
-    async fn run(&self, command: &KeyCommand, reads: &[Success]) -> Result<(Response, Vec<Request>), Error> {
+    async fn evaluate(&self, command: &KeyCommand, strategies: &Strategies, reads: &Reads, pace: &mut Pace) -> Plan {
+        command.check_strategy(strategies).map_err(Outcome::Failed)?;
+        let lacks_memory = self.budget.is_spent() || self.session.account.is_refused();
+        let planned = match reads.error(command.read_keys()) {
+            None => self.run(command, reads, pace).await,
+            Some(RequestError::Overloaded) if lacks_memory && self.can_narrow() => return Err(Outcome::TooLarge),
+            Some(RequestError::Overloaded) if lacks_memory => Err(errors::reads_too_much()),
+            Some(error) => Err(errors::of_eventual(error)),
+        };
+        match planned.map_err(Outcome::Failed)? {
+            // Such a read fails only at the limits of an evaluation.
+            (Response::Encoded(response), _)
+                if response.starts_with(b"-") && command.kind == Kind::Read && is_divisible(&command.command) =>
+            {
+                Err(Outcome::TooLarge)
+            }
+            planned => Ok(planned),
+        }
+    }
+
+    async fn run(
+        &self,
+        command: &KeyCommand,
+        reads: &Reads,
+        pace: &mut Pace,
+    ) -> Result<(Response, Vec<Request>), Error> {
         if command.kind == Kind::Change {
             return command.change(epoch::corrected_ms()).map(|(response, request)| (response, vec![request]));
         }
@@ -131,6 +177,8 @@ impl<'a> Wave<'a> {
                 execution.and_then(Result::ok).ok_or_else(|| errors::of_eventual(&RequestError::Overloaded))?;
             return Ok((Response::Encoded(execution.reply), Vec::new()));
         }
+        // Before the evaluation, whose response is not charged until this returns.
+        pace.after(snapshot.items.values().map(|item| item.value.bytes.len()).sum()).await;
         let Execution { writes, reply } = command.evaluate(&batch, &snapshot);
         let requests = if reply.starts_with(b"-") { Vec::new() } else { command.requests(writes, &snapshot, reads)? };
         Ok((Response::Encoded(reply), requests))
