@@ -58,7 +58,7 @@ pub(crate) fn train_pgo(workspace: &Workspace, progress: &mut Progress, binary: 
     command::run(judge(workspace, progress, "train")?.arg("--binary").arg(binary))
 }
 
-fn install_libfaketime(progress: &mut Progress) -> Result<()> {
+pub(crate) fn install_libfaketime(progress: &mut Progress) -> Result<()> {
     if quorate_local::libfaketime().is_none() {
         tools::install_from_debian(progress, &["faketime"])?;
     }

@@ -14,6 +14,7 @@ use crate::build::page::Quality;
 use crate::build::server::{PROCESSES, PROTOCOL, UNITS};
 use crate::build::{js_package, page, server};
 use crate::check::components;
+use crate::judge;
 use crate::support::progress::{Outcome, Progress};
 use crate::support::workspace::Workspace;
 use crate::support::{command, tools};
@@ -64,6 +65,7 @@ pub(crate) fn cluster(workspace: &Workspace, progress: &mut Progress, depth: Dep
     if !packages.is_empty() {
         tools::install_from_debian(progress, &packages)?;
     }
+    judge::install_libfaketime(progress)?;
     let mut tests = server::tests(workspace, PROCESSES);
     depth.pass(&mut tests).envs(counterparts(workspace, progress)?);
     // Nodes mostly wait for each other, so one test per core would leave the CPUs half idle.

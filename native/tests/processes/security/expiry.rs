@@ -172,7 +172,7 @@ fn a_node_whose_certificate_its_seed_rejects_says_so() {
     let both = [&files, &stranger].map(|files| fs::read(files.path("ca")).expect("reads")).concat();
     fs::write(stranger.path("ca"), both).expect("writes");
     let joiner = stranger.start("joiner", &[seed.address()]);
-    wait_until("it names the cause", || stranger.get(&joiner, "/ready").contains("rejects this node's certificate"));
+    joiner.wait_log("the peer rejects this node's certificate");
 }
 
 #[test]
