@@ -32,6 +32,14 @@ fn for_generators(schema: &mut Schema) {
         let alternatives = schema.remove("anyOf");
         schema.insert("oneOf".into(), alternatives.into());
     }
+    // An enum with descriptions is a choice of constants, of which the Python generator accepts only the first.
+    if let Some(Value::Array(alternatives)) = schema.get("oneOf")
+        && let Some(names) = alternatives.iter().map(|one| one.get("const").cloned()).collect::<Option<Vec<_>>>()
+    {
+        schema.remove("oneOf");
+        schema.insert("type".into(), "string".into());
+        schema.insert("enum".into(), names.into());
+    }
     if let Some(Value::String(description)) = schema.get_mut("description") {
         *description = description.replace('\n', " ");
     }
