@@ -1,5 +1,5 @@
 //! Tells values that begin with a hyphen from misspelt flags. `-1e-5`, `- item` and a PEM block are values. Whatever has
-//! a letter after one or two hyphens is a flag, unless it follows `--`.
+//! a letter after up to four hyphens is a flag, unless it follows `--`.
 
 use std::ffi::OsString;
 
@@ -27,6 +27,5 @@ fn is_about_value(error: &clap::Error) -> bool {
 }
 
 fn is_flag(text: &str) -> bool {
-    let name = text.strip_prefix("--").or_else(|| text.strip_prefix('-'));
-    name.is_some_and(|name| name.starts_with(char::is_alphabetic))
+    text.trim_start_matches('-').starts_with(char::is_alphabetic) && !text.starts_with("-----")
 }

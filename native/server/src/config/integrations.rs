@@ -111,11 +111,12 @@ fn check_requirements(options: &Options) -> Result<(), String> {
 
 fn tracing(options: &Options) -> Result<Option<TracingSettings>, String> {
     let otel = options.otel.clone().unwrap_or_default();
-    let url = match (options.otlp_endpoint.clone(), otel.endpoint) {
+    let url = match (options.otlp_endpoint.clone(), otel.endpoint.clone()) {
         (Some(url), _) => traces_url(url)?,
         (None, Some(url)) if otel.disabled_by.is_none() => url,
         (None, _) => return Ok(None),
     };
+    let otel = otel.for_collector(&url);
     let collector = Remote::new(url, otel.certificate.as_deref())
         .map_err(|error| format!("--otlp-endpoint or OTEL_EXPORTER_OTLP_CERTIFICATE: {error}"))?;
     let sampler = match (options.trace_sample_ratio, otel.sampler) {

@@ -8,6 +8,7 @@ use std::time::Duration;
 use hyper::HeaderMap;
 use hyper::header::{CONTENT_ENCODING, CONTENT_LENGTH, CONTENT_TYPE, HeaderName, HeaderValue, TRANSFER_ENCODING};
 use percent_encoding::percent_decode_str;
+use quorate_client::transport::tls::authority;
 
 use super::units::parse_ratio;
 use super::urls::HttpUrl;
@@ -29,6 +30,8 @@ pub(crate) struct Sampler {
 pub(crate) struct Otel {
     /// The whole URL to which spans are posted.
     pub(super) endpoint: Option<HttpUrl>,
+    /// The host and port of the collector that the variables name, even if its protocol is not supported.
+    collector: Option<String>,
     /// The variable that rules out an export.
     pub(super) disabled_by: Option<&'static str>,
     pub(super) certificate: Option<PathBuf>,
@@ -51,6 +54,16 @@ impl Otel {
         (!unread.is_empty()).then(|| Reader { unread, warnings: Vec::new() }.read())
     }
 
+    /// Drops the headers and the certificate if they are meant for another collector. The headers hold its credentials.
+    pub(super) fn for_collector(self, url: &HttpUrl) -> Self {
+        match &self.collector {
+            Some(collector) if *collector != url.endpoint => {
+                Self { headers: HeaderMap::new(), certificate: None, ..self }
+            }
+            _ => self,
+        }
+    }
+
     /// Describes the variables without effect, given which of Quorate's own settings are present.
     pub(super) fn warnings(&self, has_endpoint: bool, has_ratio: bool) -> Vec<String> {
         let mut warnings = self.warnings.clone();
@@ -58,7 +71,9 @@ impl Otel {
             (Some(name), _) if has_endpoint => warnings.push(format!("{name} has no effect with --otlp-endpoint")),
             (None, Some(_)) if has_endpoint => {
                 warnings.push(
-                    "OTEL_EXPORTER_OTLP_ENDPOINT and its variant for traces have no effect with --otlp-endpoint".into(),
+                    "OTEL_EXPORTER_OTLP_ENDPOINT and its variant for traces have no effect with --otlp-endpoint, and \
+                     their headers and certificate apply to no other collector"
+                        .into(),
                 );
             }
             (None, None) if !has_endpoint => {
@@ -96,9 +111,10 @@ impl Reader<'_> {
             );
         }
         let mut otel = Otel {
+            collector: endpoint.as_ref().map(|url| url.endpoint.clone()),
             endpoint: endpoint.filter(|_| !is_other_protocol),
             disabled_by: self.disabled_by(),
-            certificate: self.take_of_exporter("CERTIFICATE", |path| Ok(PathBuf::from(path))),
+            certificate: self.take_of_exporter("CERTIFICATE", parse_certificate),
             headers: self.take_of_exporter("HEADERS", parse_headers).unwrap_or_default(),
             is_compressed: self.take_of_exporter("COMPRESSION", |text| choose(text, "gzip", "none")) == Some(true),
             timeout: self.take_of_exporter("TIMEOUT", parse_timeout),
@@ -144,6 +160,10 @@ impl Reader<'_> {
         });
         kind.map(|(is_parent_based, ratio)| Sampler { ratio: ratio.or(argument).unwrap_or(1.0), is_parent_based })
     }
+}
+
+fn parse_certificate(path: &str) -> Result<PathBuf, String> {
+    authority(path.as_ref()).map(|_| path.into()).map_err(|_| "it names no readable file of certificates".into())
 }
 
 /// Returns true for the first word, and false for the second.
@@ -235,6 +255,20 @@ mod tests {
     fn read(items: &str) -> Option<Otel> {
         let pairs = items.split(' ').filter_map(|item| item.split_once('='));
         Otel::of(&pairs.map(|(name, value)| (format!("OTEL_{name}"), value.to_owned())).collect::<Vec<_>>())
+    }
+
+    #[test]
+    fn the_headers_for_one_collector_are_sent_to_no_other() {
+        let variables = [("ENDPOINT", "http://platform:4318"), ("HEADERS", "authorization=secret")];
+        let variables = variables.map(|(name, value)| (format!("OTEL_EXPORTER_OTLP_{name}"), value.to_owned()));
+        for (variables, url, headers) in [
+            (&variables[..], "http://platform:4318/other", 1),
+            (&variables[..], "http://own:4318", 0),
+            (&variables[1..], "http://own:4318", 1),
+        ] {
+            let otel = Otel::of(variables).expect("there are some").for_collector(&url.parse().expect("a URL"));
+            assert_eq!(otel.headers.len(), headers, "{url}");
+        }
     }
 
     #[test]

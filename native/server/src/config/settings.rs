@@ -169,7 +169,9 @@ pub enum SettingsError {
     #[error("cannot derive a node id from the host name: set --node-id NAME, 1 to 64 of A-Z a-z 0-9 . _ -")]
     NoName,
     /// A Redis port is also given for something else.
-    #[error("--redis-port and --redis-eventual-port each need a port of their own, but {0} is given twice")]
+    #[error(
+        "--redis-port, --redis-eventual-port and their standbys each need a port of their own, but {0} is given twice"
+    )]
     SharedPort(u16),
     /// A standby port has no valid number.
     #[error("the standby of the Redis port {0} would be above 65535: lower --redis-standby-offset")]
@@ -271,7 +273,9 @@ fn check_redis_ports(options: &Options, http_port: u16) -> Result<(), SettingsEr
     if let Some(port) = redis_ports.find(|port| port.checked_add(offset).is_none()) {
         return Err(SettingsError::StandbyPort(port));
     }
-    let all = [Some(http_port), options.kv_port, options.redis_port, options.redis_eventual_port];
+    let redis = [options.redis_port, options.redis_eventual_port];
+    let standby = redis.map(|port| port.filter(|_| offset > 0).map(|port| port + offset));
+    let all = [[Some(http_port), options.kv_port], redis, standby].concat();
     let shared = (2..all.len()).find_map(|index| all[index].filter(|port| all[..index].contains(&Some(*port))));
     shared.map_or(Ok(()), |port| Err(SettingsError::SharedPort(port)))
 }

@@ -172,10 +172,16 @@ pub fn from_file(path: &Path) -> Result<Options, SourceError> {
         // Each entry of a table or list becomes a separate flag, so an empty one sets nothing.
         let entries = match &value {
             Value::Table(table) => tags(table),
+            Value::Float(number) if flag == "trace-sample-ratio" => Ok(vec![number.to_string()]),
             Value::Array(items) => items.iter().map(flag_value).collect(),
             value => flag_value(value).map(|text| vec![text]),
         };
-        options = entries.and_then(|entries| parse_all(&flag, &entries)).map_err(error)?.or(options);
+        let given = entries.and_then(|entries| parse_all(&flag, &entries)).map_err(error)?;
+        let earlier = options.differences(&Options::default());
+        if let Some(name) = given.differences(&Options::default()).iter().find(|name| earlier.contains(name)) {
+            return Err(error(format!("another key sets {name} too: remove one of them")));
+        }
+        options = given.or(options);
     }
     Ok(options)
 }
@@ -217,7 +223,7 @@ fn flag_value(value: &Value) -> Result<String, String> {
             let texts: Result<Vec<_>, _> = items.iter().map(flag_value).collect();
             texts.map(|texts| texts.join(","))
         }
-        Value::Float(number) => Ok(number.to_string()),
+        Value::Float(_) => Err("put it in quotes, because as a number 1.10 would become 1.1".into()),
         Value::Datetime(date) => Ok(date.to_string()),
         Value::Table(_) => Err("a table cannot be a value; put a name that has a dot in quotes".into()),
     }

@@ -62,7 +62,7 @@ fn check_data(settings: &Settings) -> Result<(), ServeError> {
         check_directory(path).map_err(unwritable("data-dir", path))?;
     }
     if !has_store {
-        return Ok(());
+        return check_logs_are_outside(settings);
     }
     match fixed_settings::conflicts(settings) {
         Some(conflicts) if conflicts.is_empty() => {}
@@ -79,6 +79,19 @@ fn check_data(settings: &Settings) -> Result<(), ServeError> {
         ),
     }
     Ok(())
+}
+
+/// A start creates the logs first, and then refuses a new data directory that holds other files.
+fn check_logs_are_outside(settings: &Settings) -> Result<(), ServeError> {
+    let absolute = |path: &Path| std::path::absolute(path).unwrap_or_else(|_| path.into());
+    let mut logs = settings.log_file.iter().chain(&settings.audit_log);
+    match logs.find(|log| absolute(log).starts_with(absolute(&settings.data_dir))) {
+        Some(log) if settings.storage != StorageKind::Memory => Err(ServeError::Check(format!(
+            "a new data directory must be empty, but the log {} would be in it: choose another place for the log",
+            log.display()
+        ))),
+        _ => Ok(()),
+    }
 }
 
 fn unwritable(flag: &str, path: &Path) -> impl FnOnce(io::Error) -> ServeError {

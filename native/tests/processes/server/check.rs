@@ -26,6 +26,8 @@ fn a_check_reads_the_files_that_the_settings_name() {
     let root = tempfile::tempdir().expect("a directory");
     write_file(&root, "tokens", "admin admin-token-01234567890");
     write_file(&root, "junk", "junk");
+    write_file(&root, "fraction", "zone = 1.10");
+    write_file(&root, "twice", "seed-node = 'a:1'\nseed-nodes = 'b:1'");
     for (flags, cause) in [
         ("--config junk", "not TOML"),
         ("--tokens-file junk", "line 1"),
@@ -38,12 +40,22 @@ fn a_check_reads_the_files_that_the_settings_name() {
         ("--audit-log /dev/null --audit-chain", "regular file"),
         ("--data-dir junk/data", "--data-dir junk/data cannot be written"),
         ("--data-dir .", "not a data directory"),
+        ("--data-dir new --log-file new/log", "a new data directory must be empty"),
+        ("--port 7001 --redis-port 7000 --redis-standby-offset 1", "7001 is given twice"),
+        ("--config fraction", "put it in quotes"),
+        ("--config twice", "another key sets"),
         // This address is reserved for documentation, so no host has it.
         ("--listen 192.0.2.1 --insecure", "cannot listen on 192.0.2.1"),
     ] {
         let (code, _, errors) = outcome(quorate(&["serve", "--check"]).args(flags.split(' ')).current_dir(&root));
         assert!(code == 2 && errors.contains(cause), "{flags}: {errors}");
     }
+}
+
+#[test]
+fn a_command_does_not_guess_the_endpoint_of_a_node_whose_settings_are_unreadable() {
+    let (code, _, errors) = outcome(quorate(&["status"]).env("QUORATE_CONFIG", "/missing/quorate.toml"));
+    assert!(code == 2 && errors.contains("/missing/quorate.toml"), "{errors}");
 }
 
 #[test]
