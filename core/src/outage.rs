@@ -3,6 +3,7 @@
 //! that are down, and never affects request handling.
 
 use alloc::vec::Vec;
+use core::num::NonZeroU8;
 
 use crate::config::Replication;
 use crate::hash::{Position, Slice};
@@ -82,19 +83,28 @@ impl Outage {
     /// block a pull, a live owner does not count for reads of the slices that it has not synced.
     #[must_use]
     pub fn with_blocked_pulls(rings: &Rings, snapshot: &LayoutSnapshot, is_down: impl Fn(&NodeId) -> bool) -> Self {
-        Self::classify(rings, None, (!snapshot.blockers().is_empty()).then_some(snapshot), is_down)
+        Self::classify(rings, None, (!snapshot.blockers().is_empty()).then_some(snapshot), true, is_down)
     }
 
     /// Computes the availability of every range under the given quorums.
     #[must_use]
     pub fn of(rings: &Rings, replication: Replication, is_down: impl Fn(&NodeId) -> bool) -> Self {
-        Self::classify(rings, Some(replication), None, is_down)
+        Self::classify(rings, Some(replication), None, true, is_down)
+    }
+
+    /// Computes which ranges have a write quorum although some owners store nothing. Such an owner still coordinates
+    /// requests, and serves the read before a write.
+    #[must_use]
+    pub fn of_writes(rings: &Rings, stores_nothing: impl Fn(&NodeId) -> bool) -> Self {
+        let quorums = Replication { r: NonZeroU8::MIN, ..rings.replication_max() };
+        Self::classify(rings, Some(quorums), None, false, stores_nothing)
     }
 
     fn classify(
         rings: &Rings,
         replication: Option<Replication>,
         blocked: Option<&LayoutSnapshot>,
+        needs_live_owner: bool,
         is_down: impl Fn(&NodeId) -> bool,
     ) -> Self {
         // Requests stay within the region, and so do fallback nodes.
@@ -103,7 +113,7 @@ impl Outage {
         if rings.is_all_settled() && live.len() == rings.ring().owners().len() {
             return Self::default();
         }
-        let classifier = Classifier { rings, replication, blocked, live, is_down: &is_down };
+        let classifier = Classifier { rings, replication, blocked, needs_live_owner, live, is_down: &is_down };
         let mut stretches: Vec<AvailabilityRange> = Vec::new();
         for slice in Slice::all() {
             let mut first = slice.first();
@@ -197,6 +207,8 @@ struct Classifier<'a, F> {
     replication: Option<Replication>,
     /// The owners' progress, if a pull is blocked.
     blocked: Option<&'a LayoutSnapshot>,
+    /// False if the owners that are down still coordinate requests.
+    needs_live_owner: bool,
     /// The region's live owners under the newest layout.
     live: SortedSet<&'a NodeId>,
     is_down: &'a F,
@@ -214,7 +226,7 @@ impl<F: Fn(&NodeId) -> bool> Classifier<'_, F> {
         let is_unsynced = |owner: &&NodeId| self.blocked.is_some_and(|it| it.lacks(owner, at.slice(), &reading.layout));
         let counted_by = coordinators.iter().filter(is_up).min_by_key(is_unsynced).cloned();
         let (mut reads, mut writes) = (Availability::Nobody, Availability::Nobody);
-        if counted_by.is_some() {
+        if counted_by.is_some() || !self.needs_live_owner {
             let quorums = |active: &Active| self.replication.unwrap_or_else(|| active.replication());
             let under = writing.iter().map(|active| active.ring.preference_list(at).primaries());
             let live: SortedSet<&NodeId> = under.clone().flatten().filter(is_up).collect();
@@ -226,7 +238,7 @@ impl<F: Fn(&NodeId) -> bool> Classifier<'_, F> {
             let written = under.zip(writing).map(|(owners, active)| {
                 self.quorum(owners, quorums(active).w.get(), 0, |own| fallbacks + live.len() - own)
             });
-            let has_synced = read.iter().filter(is_up).count() > unsynced;
+            let has_synced = read.iter().filter(is_up).count() > unsynced || !self.needs_live_owner;
             writes = if has_synced { written.fold(reads, Ord::max) } else { Availability::Nobody };
         }
         AvailabilityRange { span: range, reads, writes, counted_by }

@@ -126,7 +126,17 @@ impl AlertStep {
     }
 }
 
-fn quoted(word: &str) -> String {
+/// Quotes a word for a shell. The result has no control characters.
+#[must_use]
+pub fn quoted(word: &str) -> String {
+    if word.contains(char::is_control) {
+        let escaped = |byte: u8| match byte {
+            b'\'' | b'\\' => format!("\\{}", char::from(byte)),
+            b' '..=b'~' => char::from(byte).into(),
+            _ => format!("\\x{byte:02x}"),
+        };
+        return format!("$'{}'", word.bytes().map(escaped).collect::<String>());
+    }
     let is_plain =
         !word.is_empty() && word.chars().all(|letter| letter.is_ascii_alphanumeric() || "._-:/,".contains(letter));
     if is_plain { word.into() } else { format!("'{}'", word.replace('\'', r"'\''")) }

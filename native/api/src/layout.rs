@@ -229,9 +229,9 @@ pub struct PlanResponse {
     /// The retention of the change feed after the changes, in seconds; absent if it stays the same.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub feed_retention_s: Option<u64>,
-    /// True if the keys of some region would have fewer replicas.
-    #[serde(default)]
-    pub reduces_replicas: bool,
+    /// True if the keys of some region would have fewer replicas. Release 0.3.0 omits it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub reduces_replicas: Option<bool>,
     /// The guarantees that the changes weaken, and the full disks that would stall them.
     #[serde(default)]
     pub warnings: Vec<String>,

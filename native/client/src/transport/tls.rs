@@ -79,6 +79,7 @@ fn explained(error: io::Error) -> io::Error {
         Some(rustls::Error::InvalidCertificate(fault)) => {
             io::Error::new(error.kind(), format!("invalid peer certificate: {}", describe(fault)))
         }
+        Some(rustls::Error::InvalidMessage(_)) => io::Error::new(error.kind(), "the other side does not use TLS"),
         _ => error,
     }
 }

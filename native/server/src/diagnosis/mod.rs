@@ -31,8 +31,8 @@ const AWAITS_READMISSION: &str = "it is waiting for a majority of the owners to 
 
 /// Returns why the node is not ready, or `None` if it serves requests and the next node may be stopped.
 pub(crate) async fn not_ready(runtime: &Runtime) -> Result<Option<String>, NoResponse> {
-    if let Some(lapse) = certificates::lapse(runtime) {
-        return Ok(Some(lapse));
+    if let Some(fault) = certificates::lapse(runtime).or_else(|| disk::hang(runtime)) {
+        return Ok(Some(fault));
     }
     let of_node = |node: &Node<Store>| {
         let readmission = || node.awaits_readmission().then(|| describe_readmission(node));

@@ -17,9 +17,10 @@ pub(super) fn describe_loss(rings: &Rings) -> Option<String> {
     let wanted = rings.replication().n.get();
     let replicas: u8 = rings.regional(rings.newest()).rings().map(|(_, ring)| in_effect(ring).n).sum();
     (replicas < wanted && rings.layout().has_former_owners()).then(|| {
+        let Replication { n, r, w } = rings.replication().among(replicas.into());
         format!(
-            "each key has {} instead of {wanted}, because too few owners are left. Add nodes, or accept that by lowering \
-             --replication-factor with `quorate layout apply`",
+            "each key has {} instead of {wanted}, because too few owners are left. Add nodes, or accept that with \
+             `quorate layout apply --replication-factor {n} --read-quorum {r} --write-quorum {w}`",
             count(replicas.into(), "replica")
         )
     })

@@ -479,7 +479,10 @@ pub(crate) const ROUTES: &[Route] = &[
         || post(members::leave),
         "Decommission this node: hand off its data and leave the cluster.",
     )
-    .with(&[Parameter("node_id", Kind::Text, "fail unless this is the node that receives the request")])
+    .with(&[
+        Parameter("node_id", Kind::Text, "fail unless this is the node that receives the request"),
+        Parameter("base", Kind::Whole, "fail unless this is the current layout version"),
+    ])
     .status(202)
     .returns::<api::LeaveResponse>(),
     posts("/gossip/event", Access::Write, || post(events::fire), "Broadcast a user event to all members.")

@@ -1,6 +1,6 @@
 //! Prints the alerts of the cluster's diagnosis.
 
-use quorate_api::{Alert, Diagnosis, NodeWarning};
+use quorate_api::{Alert, AlertStep, Diagnosis, NodeWarning};
 
 use crate::cli::remote::arguments::ClientArguments;
 
@@ -18,11 +18,31 @@ pub(super) fn lines(
 
 fn text(Alert { title, detail, steps, .. }: &Alert, client: &ClientArguments) -> String {
     let endpoint = client.endpoints_text();
-    let steps = steps.iter().map(|step| format!(" {}: `{}`.", step.purpose, step.command_line(&endpoint)));
-    plain(&format!("{title}. {detail}{}", steps.collect::<String>()))
+    let describe = |step: &AlertStep| {
+        let mut step = step.clone();
+        if step.command.starts_with("quorate ") {
+            step.command.push_str(&client.tls_flag());
+        }
+        format!(" {}: `{}`.", step.purpose, step.command_line(&endpoint))
+    };
+    plain(&format!("{title}. {detail}{}", steps.iter().map(describe).collect::<String>()))
 }
 
-/// Replaces the spaces that do not break, so that the text can be searched for.
+/// Replaces the spaces that do not break, so that the text can be searched for. Escapes control characters: an alert
+/// may quote a key, which any client can name.
 pub(super) fn plain(text: &str) -> String {
-    text.replace('\u{a0}', " ")
+    let printable = |letter: char| match letter {
+        '\u{a0}' => " ".into(),
+        _ if letter.is_control() => letter.escape_default().to_string(),
+        _ => letter.to_string(),
+    };
+    text.chars().map(printable).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn no_key_can_clear_the_screen_or_forge_a_line() {
+        assert_eq!(super::plain("é\u{1b}[2J\nok\u{a0}%"), r"é\u{1b}[2J\nok %");
+    }
 }

@@ -255,15 +255,29 @@ async fn leave(yes: bool, client: &ClientArguments, out: &mut impl io::Write) ->
     let LivenessResponse { node_id, .. } = parsed(&send(Call::get("/health"), client).await?)?;
     let mut removal: LayoutChanges = LayoutChanges::default();
     removal.remove = vec![node_id.clone()];
-    // Without a plan, the request itself says what is wrong, or resumes a handoff that was interrupted.
-    let plan = send(post("/api/v1/layout/plan", &removal), client).await.and_then(|plan| parsed(&plan));
-    let PlanResponse { warnings, reduces_replicas, .. } = plan.unwrap_or_default();
-    if !client.json {
-        warnings.iter().try_for_each(|warning| writeln!(out, "warning: {warning}"))?;
-    }
-    let is_routine = !reduces_replicas && !io::stdin().is_terminal();
-    confirm(yes || is_routine, out, &format!("Decommission {node_id}?"))?;
-    let response = send(post(&format!("/gossip/leave?node_id={}", encoded(&node_id)), &json!({})), client).await?;
+    let mut retries = REPLANS_MAX;
+    let response = loop {
+        let mut target = format!("/gossip/leave?node_id={}", encoded(&node_id));
+        let plan: PlanResponse = match accepted(send(post("/api/v1/layout/plan", &removal), client).await?) {
+            Ok(plan) => parsed(&plan)?,
+            // It owns nothing: the request resumes a handoff that was interrupted.
+            Err(error) if error.is_not_found() => break send(post(&target, &json!({})), client).await?,
+            Err(error) => return Err(error),
+        };
+        if !client.json {
+            plan.warnings.iter().try_for_each(|warning| writeln!(out, "warning: {warning}"))?;
+        }
+        let is_routine = plan.reduces_replicas == Some(false) && !io::stdin().is_terminal();
+        confirm(yes || is_routine, out, &format!("Decommission {node_id}?"))?;
+        // Other nodes may be leaving at the same time, so only the plan that was judged may be applied.
+        if !yes {
+            target = format!("{target}&base={}", plan.base);
+        }
+        match send(post(&target, &json!({})), client).await.and_then(accepted) {
+            Err(error) if is_routine && !yes && retries > 0 && is_conflict(&error) => retries -= 1,
+            response => break response?,
+        }
+    };
     show(response, client, out, |LeaveResponse { node_id, layout_version, .. }| {
         format!("{node_id} is leaving with layout {layout_version}: it will hand off its data, then exit\n")
     })
@@ -436,8 +450,9 @@ pub(super) fn waiting_text(waits_for: &[String], remedy: Option<&str>, client: &
     let nodes = listed(waits_for)?;
     Some(match remedy {
         Some(remedy) => format!(
-            "waits for {nodes} (down or unreachable): start them; if they are permanently lost, run `{}`",
-            at_endpoint(remedy, client)
+            "waits for {nodes} (down or unreachable): start them; if they are permanently lost, run `{}`{}",
+            at_endpoint(remedy, client),
+            if remedy.contains(" force ") { ", which may lose data" } else { "" }
         ),
         None => format!("waits for {nodes}"),
     })

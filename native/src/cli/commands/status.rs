@@ -141,6 +141,7 @@ fn strong_text(strong: StrongKeysSummary, health: Option<&ClusterHealthResponse>
     let revision = strong.revision.map_or_else(String::new, |revision| format!(", revision {revision}"));
     let vote = if strong.votes == Some(false) { ", this node has no vote yet" } else { "" };
     match strong.leader.filter(still_leads) {
+        _ if !strong.open && strong.revision > Some(0) => format!("not served by this node{revision}"),
         _ if !strong.open => "none yet: `quorate strong status` shows why".into(),
         Some(leader) => format!("led by {leader}{revision}{vote}"),
         None => format!("no leader is known{revision}{vote}"),

@@ -381,6 +381,7 @@ fn outcome_text(outcome: &TransactionResponse<Box<RawValue>>) -> String {
 
 fn status_text(status: &StrongStatusResponse) -> String {
     let mut shown = match &status.not_ready_reason {
+        Some(reason) if status.revision > Some(0) => format!("this node does not serve the strong keys: {reason}\n"),
         Some(reason) => format!("there are no strong keys yet: {reason}\n"),
         None => format!("leader {}, term {}\n", status.leader.as_deref().unwrap_or("unknown"), status.term),
     };

@@ -18,7 +18,9 @@ use quorate_server::security::tls::TlsClient;
 use super::error::ClientError;
 use super::token_file;
 
-static DEFAULT_ENDPOINT: LazyLock<String> = LazyLock::new(local_endpoints);
+static LOCAL_ENDPOINTS: LazyLock<Result<String, String>> = LazyLock::new(local_endpoints);
+/// The default of `--endpoint` if the local node's settings cannot be read. A guess could reach another node.
+const UNKNOWN: &str = "unknown";
 
 /// The flags common to all client commands: endpoints, credentials and output format.
 #[derive(Args, Clone, Debug)]
@@ -30,7 +32,7 @@ pub(crate) struct ClientArguments {
         hide_env_values = true,
         value_name = "HOST:PORT",
         value_parser = parse_endpoints,
-        default_value = DEFAULT_ENDPOINT.as_str()
+        default_value = LOCAL_ENDPOINTS.as_deref().unwrap_or(UNKNOWN)
     )]
     endpoint: Vec<EndpointList>,
     /// Access token; prefer the environment variable, which other users of the machine cannot read
@@ -104,6 +106,9 @@ struct EndpointList {
 }
 
 fn parse_endpoints(text: &str) -> Result<EndpointList, String> {
+    if let (UNKNOWN, Err(error)) = (text, &*LOCAL_ENDPOINTS) {
+        return Err(format!("the address of the local node is unknown, so pass this flag: {error}"));
+    }
     let endpoints: Result<Vec<_>, _> =
         list_items(text).map(|item| parse_endpoint(item).map_err(|error| format!("{item:?}: {error}"))).collect();
     let endpoints = endpoints?;
@@ -150,6 +155,12 @@ impl ClientArguments {
     /// Formats the endpoints as a value of `--endpoint`.
     pub(crate) fn endpoints_text(&self) -> String {
         self.endpoints().iter().map(|endpoint| endpoint.0.as_str()).collect::<Vec<_>>().join(",")
+    }
+
+    /// Returns the flag that a suggested command needs for TLS, after a space; or nothing.
+    pub(crate) fn tls_flag(&self) -> String {
+        let flag = |path: &PathBuf| format!(" --tls-ca {}", quorate_api::quoted(&path.to_string_lossy()));
+        self.tls_ca.as_ref().map(flag).unwrap_or_default()
     }
 
     /// Keeps only the first endpoint, for a command that acts on the node that receives it.

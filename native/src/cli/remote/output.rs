@@ -35,9 +35,9 @@ pub(crate) fn show_body(
     Ok(out.write_all(text.as_bytes())?)
 }
 
-/// Parses the body of a successful response.
+/// Parses the body of a response, or returns the error in it.
 pub(crate) fn parsed<T: DeserializeOwned>(response: &Response) -> Result<T, ClientError> {
-    serde_json::from_slice(&response.body).map_err(|_| ClientError::NotQuorate(response.status.as_u16()))
+    serde_json::from_slice(&response.body).map_err(|_| error_of(response))
 }
 
 /// Writes a JSON response to `out`, followed by a newline.
@@ -51,10 +51,14 @@ pub(crate) fn accepted(response: Response) -> Result<Response, ClientError> {
     if response.status.is_success() {
         return Ok(response);
     }
-    Err(match ErrorBody::parse(&response.body) {
+    Err(error_of(&response))
+}
+
+fn error_of(response: &Response) -> ClientError {
+    match ErrorBody::parse(&response.body) {
         Some(ErrorBody { code, message, .. }) => ClientError::Refused { code, message },
         None => ClientError::NotQuorate(response.status.as_u16()),
-    })
+    }
 }
 
 #[cfg(test)]

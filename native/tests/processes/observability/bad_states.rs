@@ -150,6 +150,19 @@ fn disks_fill_up() {
 }
 
 #[test]
+fn three_disks_of_five_fill_up() {
+    let mut cluster = Cluster::stopped(5, &[]);
+    let mounts: Option<Vec<Mount>> = cluster.nodes[2..].iter().map(|node| Mount::new(node.directory.clone())).collect();
+    let Some(mounts) = mounts else { return };
+    cluster.restart_all();
+    cluster.wait_voters();
+    load(&cluster.nodes[0]);
+    mounts.iter().for_each(|mount| mount.remount("size=150m"));
+    check(&cluster.nodes[0], "The disks of node-3, node-4 and node-5 are full", STRONG);
+    cluster.nodes.iter_mut().for_each(Node::kill);
+}
+
+#[test]
 fn disks_hang() {
     let cluster = started(3);
     let [first, second, third] = &cluster.nodes[..] else { unreachable!("there are three") };
@@ -159,6 +172,7 @@ fn disks_hang() {
     };
     hang(third);
     check(first, "The disk of node-3 is hung", NONE);
+    assert_eq!(third.get("/ready").status, 503, "no other node may be stopped");
     first.cli(&["layout", "apply", "--read-quorum", "3", "--yes"]).expect("it is accepted");
     eventually("the change names the node that stalls it", TIMEOUT, || {
         let health = health(first);
@@ -175,6 +189,7 @@ fn owners_leave_until_one_replica_is_left() {
     let refused = cluster.nodes[2].cli(&["leave"]).expect_err("it needs a confirmation");
     assert!(refused.contains("--yes"), "{refused}");
     assert_eq!(cluster.nodes[2].post("/gossip/leave?node_id=node-2", &json!({})).status, 409);
+    assert_eq!(cluster.nodes[2].post("/gossip/leave?base=0", &json!({})).status, 409, "its plan is outdated");
     for (leaver, left) in [(2, "2 replicas instead of 3"), (1, "1 replica instead of 2")] {
         let printed = cluster.nodes[leaver].cli(&["leave", "--yes"]).expect("it leaves");
         assert!(printed.contains(left), "{printed}");
@@ -185,6 +200,7 @@ fn owners_leave_until_one_replica_is_left() {
     assert!(last.cli(&["status"]).expect("a status").contains("n=1 r=1 w=1 in effect"));
     assert_eq!(last.metric("quorate_replicas"), 1);
     let single = ["--replication-factor", "1", "--read-quorum", "1", "--write-quorum", "1"];
+    assert!(last.cli(&["status"]).expect("a status").contains(&single.join(" ")));
     last.cli(&[&["layout", "apply", "--yes"][..], &single].concat()).expect("it is accepted");
     wait_until("the remedy ends the warning", || health(last).status == "ok");
 }

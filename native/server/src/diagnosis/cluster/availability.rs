@@ -79,7 +79,7 @@ pub(super) fn eventual_unavailable(report: &Report) -> Finding {
         some(percent(share), format!("cannot be written: {}", report.disk_fault()))
     } else if !unconfirmed.is_empty() {
         no_response(&unconfirmed)
-    } else if report.nodes.values().all(|member| member.ready != Some(true)) {
+    } else if !report.has_ready_node() {
         some("all", "no node is ready")
     } else {
         none("every key has a quorum")
@@ -125,9 +125,20 @@ impl<'a> RaftGroup<'a> {
         let newest = listing.max_by_key(|(name, view)| (view.term, leads(name, view), view.revision));
         let members = newest.iter().flat_map(|(_, view)| &view.members);
         let voters: Vec<&str> = members.filter(|member| member.votes).map(|member| member.node_id.as_str()).collect();
-        let is_live = |name: &&str| report.nodes.get(*name).is_some_and(|member| member.status != "dead");
-        let live_voters = voters.iter().copied().filter(is_live).collect();
-        Self { report, leader: leaders.max_by_key(|(_, view)| view.term).map(|(name, _)| name), voters, live_voters }
+        let leader = leaders.max_by_key(|(_, view)| view.term).map(|(name, _)| name);
+        // A node that runs on a new disk has no vote, and only a leader can give it one.
+        let has_lost_vote = |member: &MemberHealth| {
+            leader.is_none() && member.strong_keys.as_ref().is_some_and(|view| view.open && view.votes != Some(true))
+        };
+        let is_live = |member: &MemberHealth| member.status != "dead" && !has_lost_vote(member);
+        let live_voters = voters.iter().copied().filter(|name| report.nodes.get(*name).is_some_and(is_live)).collect();
+        Self { report, leader, voters, live_voters }
+    }
+
+    /// Returns true if no restart can bring back a majority, because the other voters were removed or have new disks.
+    pub(super) fn needs_recovery(&self) -> bool {
+        let may_return = |name: &&&str| self.report.nodes.get(**name).is_some_and(|member| member.status == "dead");
+        self.lacks_quorum() && self.live_voters.len() + self.voters.iter().filter(may_return).count() < self.majority()
     }
 
     /// Returns the size of a majority of the voters.
@@ -157,7 +168,9 @@ impl<'a> RaftGroup<'a> {
         let unconfirmed = self.report.unconfirmed();
         let is_silent = |name: &&str| unconfirmed.contains(name);
         let Some(leader) = self.leader else {
-            return match views(self.report).filter_map(|(_, view)| view.leader.as_deref()).find(is_silent) {
+            // A leader that only other nodes follow serves no request through this one.
+            let own = views(self.report).find(|(name, _)| *name == self.report.queried_through);
+            return match own.and_then(|(_, view)| view.leader.as_deref()).filter(is_silent) {
                 Some(leader) => no_response(&[leader]),
                 None => some("all", "no Raft leader"),
             };

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use quorate_api::wording::{agree, bytes, count, duration, list, names, number, percent, short};
 use quorate_api::{AffectedShare, Alert, AlertSeverity, RegionHealth};
+use quorate_core::limits;
 
 use super::alert::{Draft, quorate, shell};
 use super::availability::{RaftGroup, eventual_failures};
@@ -65,19 +66,22 @@ fn eventual_keys(report: &Report) -> Option<Draft> {
 
 /// The nodes of a region that is unreachable have their own alert: its clients may still be served.
 fn other_region(report: &Report) -> Option<Draft> {
-    let describe = |region: &RegionHealth| {
-        let ways = [(region.unreadable_percent?, "read"), (region.unwritable_percent?, "written")];
-        let failing = ways.into_iter().filter(|(share, _)| *share > 0.0);
-        let sentences: Vec<String> =
-            failing.map(|(share, way)| format!("Keys on {} of its ring cannot be {way}.", percent(share))).collect();
-        let responding = region.nodes.iter().filter_map(|name| report.nodes.get(name)).find(|it| it.error.is_none())?;
-        let title = format!("Eventual keys are unavailable in the region {}", region.name);
-        (!sentences.is_empty()).then(|| {
-            Draft::new(AlertSeverity::Outage, title, sentences.join(" "))
-                .step("Ask that region", quorate("status").at(&responding.address))
-        })
-    };
-    report.regions.iter().filter(|region| !region.nodes.contains(&report.queried_through)).find_map(describe)
+    let regions: Vec<&RegionHealth> = report.other_failing_regions().collect();
+    let mut members = regions.iter().flat_map(|region| &region.nodes).filter_map(|name| report.nodes.get(name));
+    let responding = members.find(|member| member.error.is_none())?;
+    let mut sentences = Vec::new();
+    for region in &regions {
+        let ring = if regions.len() == 1 { "its ring".into() } else { format!("the ring of {}", region.name) };
+        for (share, way) in [(region.unreadable_percent, "read"), (region.unwritable_percent, "written")] {
+            let share = share.filter(|share| *share > 0.0).map(percent);
+            sentences.extend(share.map(|share| format!("Keys on {share} of {ring} cannot be {way}.")));
+        }
+    }
+    let regions: Vec<&str> = regions.iter().map(|region| region.name.as_str()).collect();
+    let title =
+        format!("Eventual keys are unavailable in the {} {}", agree(&regions, "region", "regions"), names(&regions));
+    let alert = Draft::new(AlertSeverity::Outage, title, sentences.join(" "));
+    Some(alert.step("Ask that region", quorate("status").at(&responding.address)))
 }
 
 fn strong_keys(report: &Report) -> Option<Draft> {
@@ -87,7 +91,11 @@ fn strong_keys(report: &Report) -> Option<Draft> {
     let alert = if raft.unavailable().affected == Some(true) && (raft.lacks_quorum() || !raft.is_out_of_space()) {
         let lack = if raft.leader.is_none() { "Raft leader" } else { "Raft quorum" };
         let votes = if voters == 0 { String::new() } else { format!(": {}", raft.voters_up()) };
-        let remedy = if raft.lacks_quorum() { LOST_VOTERS } else { "" };
+        let remedy = match raft.lacks_quorum() {
+            true if raft.needs_recovery() => " The other voters have new disks, or were removed.",
+            true => LOST_VOTERS,
+            false => "",
+        };
         let detail = format!("They cannot be read or written, and locks cannot be renewed{votes}.{remedy}");
         Draft::new(AlertSeverity::Outage, format!("Strong keys have no {lack}{}", report.side()), detail)
     } else if live < voters && live <= raft.majority() {
@@ -100,7 +108,12 @@ fn strong_keys(report: &Report) -> Option<Draft> {
     } else {
         return None;
     };
-    Some(alert.step("List the voters", quorate("strong status")))
+    let alert = alert.step("List the voters", quorate("strong status"));
+    if !raft.needs_recovery() {
+        return Some(alert);
+    }
+    let running = report.names(|member| member.error.is_none());
+    Some(alert.step("Recover from the running nodes (may lose recent writes)", quorate("strong force").on(&running)))
 }
 
 fn raft_lag(report: &Report) -> Option<Draft> {
@@ -217,6 +230,8 @@ fn upgrade(report: &Report) -> Option<Draft> {
     let running: Vec<_> = builds.iter().map(|(build, nodes)| format!("{build} on {}", names(nodes))).collect();
     let upgrade = &report.upgrade;
     Some(match upgrade.finished {
+        // A node that has not joined knows no cluster version.
+        _ if report.layout.owners.is_empty() => return None,
         false if upgrade.waits_for.is_empty() => {
             let detail = format!(
                 "New features stay disabled, and nodes can be downgraded, until the cluster version is raised from {} \
@@ -258,7 +273,10 @@ fn siblings(report: &Report) -> Option<Draft> {
     let worst = report.siblings.first()?;
     let severity = if worst.siblings > SIBLINGS_MAX { AlertSeverity::Warning } else { AlertSeverity::Notice };
     let title = format!("{} had {} siblings {} ago", short(&worst.key, 40), worst.siblings, duration(worst.seen_s_ago));
-    let detail =
-        "Concurrent writes left several values. Only keys in recent requests are known; others may have siblings too.";
+    let detail = format!(
+        "Concurrent writes left several values. From {}, writes that add one are rejected. To resolve them, write the \
+         merged value with the context of a read. Other keys may have siblings too.",
+        limits::SIBLINGS_MAX
+    );
     Some(Draft::new(severity, title, detail).step("Read the values", quorate("get").on(&[&worst.key])))
 }

@@ -32,7 +32,7 @@ pub(super) fn all(report: &Report) -> Vec<Alert> {
         ("stopped", report.in_state(NodeState::Stopped), stopped),
         ("suspected", report.in_state(NodeState::Suspected), suspected),
         ("unresponsive", report.in_state(NodeState::Unresponsive), unresponsive),
-        ("not_ready", report.in_state(NodeState::NotReady), not_ready),
+        ("not_ready", not_ready_without_warning(report), not_ready),
         ("corrupt", report.names(|member| corruption(member).is_some()), corrupt),
         ("leaving", report.in_state(NodeState::Leaving), leaving),
     ];
@@ -41,6 +41,14 @@ pub(super) fn all(report: &Report) -> Vec<Alert> {
         Some(describe(&Group { report, nodes, first }).with_code(code))
     };
     faults.into_iter().filter_map(alert).chain(warnings(report)).collect()
+}
+
+/// Returns the nodes that are not ready, unless a warning of theirs has an alert that says why.
+fn not_ready_without_warning(report: &Report) -> Vec<&str> {
+    let causes = [NodeWarning::DISK_HUNG, NodeWarning::JOIN_FAILED];
+    let mut nodes = report.in_state(NodeState::NotReady);
+    nodes.retain(|name| !report.warnings.iter().any(|it| it.node_id == *name && causes.contains(&it.code.as_str())));
+    nodes
 }
 
 /// Returns one alert for each kind of warning that the nodes report themselves.
@@ -83,7 +91,8 @@ fn warned(group: &Group<'_>, warnings: &[&NodeWarning]) -> Draft {
         _ => has("a warning"),
     };
     let severity = match code {
-        NodeWarning::DISK_FULL | NodeWarning::DISK_HUNG if do_disks_stop_writes(group.report) => AlertSeverity::Outage,
+        NodeWarning::DISK_FULL | NodeWarning::DISK_HUNG if do_disks_stop_writes(group) => AlertSeverity::Outage,
+        NodeWarning::JOIN_FAILED if !group.report.has_ready_node() => AlertSeverity::Outage,
         _ if warnings[0].degrades_health() => AlertSeverity::Warning,
         _ => AlertSeverity::Notice,
     };
@@ -108,9 +117,11 @@ fn messages(report: &Report, warnings: &[&NodeWarning]) -> String {
     different.map(|(_, it)| format!("{} reports: {}.", it.node_id, it.message)).collect::<Vec<_>>().join(" ")
 }
 
-fn do_disks_stop_writes(report: &Report) -> bool {
-    let raft = RaftGroup::of(report);
-    unwritable_for_disks(report).is_some() || raft.is_out_of_space() && !raft.lacks_quorum()
+fn do_disks_stop_writes(group: &Group<'_>) -> bool {
+    let raft = RaftGroup::of(group.report);
+    unwritable_for_disks(group.report).is_some()
+        || group.is_in_other_failing_region()
+        || raft.is_out_of_space() && !raft.lacks_quorum()
 }
 
 impl Group<'_> {
@@ -138,9 +149,15 @@ impl Group<'_> {
         Some(if is_exact { shortest } else { format!("at least {shortest}") })
     }
 
-    /// Returns a command that asks the first node itself.
+    /// Returns a command that asks the first node itself. The querying node may advertise a wrong address.
     fn query_first(&self, subcommand: &str) -> Command {
-        quorate(subcommand).at(&self.first.address)
+        let command = quorate(subcommand);
+        if self.nodes[0] == self.report.queried_through { command } else { command.at(&self.first.address) }
+    }
+
+    fn is_in_other_failing_region(&self) -> bool {
+        let mut members = self.report.other_failing_regions().flat_map(|region| &region.nodes);
+        members.any(|name| self.nodes.contains(&name.as_str()))
     }
 
     /// Names the other nodes that see the first one as alive.
@@ -153,7 +170,9 @@ impl Group<'_> {
 
     /// Nodes that are down rank with an outage that they cause, so that the cause is listed first.
     fn severity(&self) -> AlertSeverity {
-        let is_outage = !eventual_failures(self.report).is_empty() || RaftGroup::of(self.report).lacks_quorum();
+        let is_outage = !eventual_failures(self.report).is_empty()
+            || RaftGroup::of(self.report).lacks_quorum()
+            || self.is_in_other_failing_region();
         if is_outage { AlertSeverity::Outage } else { AlertSeverity::Warning }
     }
 
@@ -165,7 +184,11 @@ impl Group<'_> {
 
     /// Adds the first step for nodes that are down.
     fn with_restart(&self, alert: Draft) -> Draft {
-        alert.step(format!("Start {} if it does not run, and check it", self.nodes[0]), self.query_first("status"))
+        let purpose = match self.nodes[..] {
+            [node] => format!("Start {node} if it does not run, and check it"),
+            _ => format!("Start those that do not run, and check {}", self.nodes[0]),
+        };
+        alert.step(purpose, self.query_first("status"))
     }
 
     /// Adds the way to give up the nodes. A layout change needs a majority, and enough replicas to pull from.
@@ -240,8 +263,9 @@ fn unresponsive(group: &Group<'_>) -> Draft {
     let node = group.nodes[0];
     let view = group.witnesses().unwrap_or_else(|| format!("{node} has not been declared dead"));
     let error = group.first.error.as_deref().unwrap_or_default();
-    let detail =
-        format!("{view}: it has just failed, is overloaded, or is partitioned from {via}. The error: {error}.");
+    let detail = format!(
+        "The error: {error}. {view}: unless that names the cause, it has just failed, is overloaded, or is partitioned from {via}."
+    );
     Draft::new(AlertSeverity::Warning, format!("{} not respond to {via}", group.subject("does", "do")), detail)
         .step(format!("Ask {node} for its view"), group.query_first("members"))
 }
@@ -249,7 +273,8 @@ fn unresponsive(group: &Group<'_>) -> Draft {
 fn not_ready(group: &Group<'_>) -> Draft {
     let reason = group.first.not_ready_reason.clone().flatten().unwrap_or_else(|| "no reason given".into());
     let detail = format!("{} reports: {reason}.", group.nodes[0]);
-    Draft::new(AlertSeverity::Warning, group.subject("is not ready", "are not ready"), detail)
+    let severity = if group.report.has_ready_node() { AlertSeverity::Warning } else { AlertSeverity::Outage };
+    Draft::new(severity, group.subject("is not ready", "are not ready"), detail)
         .step("See what it waits for", group.query_first("status"))
 }
 

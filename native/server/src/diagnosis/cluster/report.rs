@@ -102,6 +102,17 @@ impl Report {
         self.regions.iter().find(|region| region.nodes.contains(&self.queried_through))
     }
 
+    pub(super) fn has_ready_node(&self) -> bool {
+        self.nodes.values().any(|member| member.ready == Some(true))
+    }
+
+    /// Returns the regions beyond the querying node's in which eventual keys cannot be read or written.
+    pub(super) fn other_failing_regions(&self) -> impl Iterator<Item = &RegionHealth> {
+        let fails =
+            |region: &&RegionHealth| region.unreadable_percent > Some(0.0) || region.unwritable_percent > Some(0.0);
+        self.regions.iter().filter(|region| !region.nodes.contains(&self.queried_through)).filter(fails)
+    }
+
     /// Returns the words that limit a statement to a region, if there are several.
     pub(super) fn in_region(&self, region: &RegionHealth) -> String {
         if self.regions.len() > 1 { format!(" in the region {}", region.name) } else { String::new() }

@@ -225,6 +225,51 @@ fn failed_nodes_are_reported_as_far_as_the_serving_node_can_know() {
             HealthVerdict::Unavailable,
             &["1 of 3 nodes is up", "b and c were shut down", "!partition"],
         ),
+    ]);
+}
+
+#[test]
+fn the_cause_of_an_outage_comes_first_and_has_a_way_out() {
+    let leaderless = || healthy().set("nodes.*.strong_keys.leader", Value::Null);
+    let new_disk = |cluster: Cluster, node: &str| cluster.set(&format!("nodes.{node}.strong_keys.votes"), json!(false));
+    let unjoined = leaderless().set("nodes.*.ready", json!(false)).set("layout.owners", json!([]));
+    check(vec![
+        (
+            new_disk(new_disk(leaderless(), "b"), "c"),
+            HealthVerdict::Unavailable,
+            &["1 of 3 voters up", "have new disks", "quorate strong force a b c", "!Start the voters"],
+        ),
+        (
+            healthy()
+                .set("nodes.*.strong_keys.leader", json!("c"))
+                .silent("c", "alive")
+                .set("nodes.a.strong_keys.leader", Value::Null),
+            HealthVerdict::Unavailable,
+            &["Strong keys have no Raft leader"],
+        ),
+        (
+            unjoined.set("upgrade.finished", json!(false)).warns("a", "join_failed", "no seed responds"),
+            HealthVerdict::Unavailable,
+            &["unavailable.\nb and c are not ready", "a is unable to join", "status --endpoint via:80", "!upgrade"],
+        ),
+        (
+            healthy().dead("c").with_region(json!({ "unreadable_percent": 0.0, "unwritable_percent": 50.0 })),
+            HealthVerdict::Unavailable,
+            &["c has been dead"],
+        ),
+        // As a node of 0.3.0 reports it.
+        (healthy().set("nodes.c.load.storage.full", json!(true)), HealthVerdict::Degraded, &["The disk of c is full"]),
+        (
+            healthy().set("siblings", json!([{ "key": "a\u{1b}[2J\n'", "siblings": 2, "seen_s_ago": 9 }])),
+            HealthVerdict::Healthy,
+            &[r"quorate get $'a\x1b[2J\x0a\''"],
+        ),
+    ]);
+}
+
+#[test]
+fn live_nodes_that_join_or_leave_are_reported() {
+    check(vec![
         (
             healthy().set("nodes.b.ready", json!(false)).set("nodes.b.not_ready_reason", json!("it is joining")),
             HealthVerdict::Degraded,

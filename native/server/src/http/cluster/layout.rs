@@ -119,7 +119,7 @@ pub(crate) async fn plan(State(app): State<Arc<App>>, request: Request) -> Resul
         .await??;
     let layout = &after.1;
     let mut shown = plan_response(&app, &plan, [&before, &after], &layout_snapshot.blockers_of(layout));
-    shown.reduces_replicas = plan_warnings::reduces_replicas(&before, &after);
+    shown.reduces_replicas = Some(plan_warnings::reduces_replicas(&before, &after));
     shown.warnings = plan_warnings::of_replication(&before, &after);
     shown.warnings.extend(plan_warnings::of_regions(&before.1, layout, after.0));
     shown.warnings.extend(plan_warnings::of_voters(&before.1, layout));

@@ -177,14 +177,22 @@ async fn check_owner(app: &App, old: NodeId) -> Result<(), ApiError> {
 /// Decommissions this node: it hands off its data, and then its process exits.
 pub(crate) async fn leave(State(app): State<Arc<App>>, uri: Uri) -> Result<Response, ApiError> {
     let me = &app.settings.node_id;
+    let query = Query::of(&uri)?;
     // Behind a load balancer, the request may reach another node than the one whose plan was confirmed.
-    if let Some(meant) = Query::of(&uri)?.get("node_id").filter(|meant| *meant != me.as_str()) {
+    if let Some(meant) = query.get("node_id").filter(|meant| *meant != me.as_str()) {
         return Err(ApiError::conflict(format!(
             "this is {me}, not {meant}. Nothing was changed: send the request to that node, or run `quorate remove {meant}`"
         )));
     }
     app.runtime.node(|node| check_regions(node, &vec![removal(node.id().clone())].into())).await??;
-    let id = app.runtime.leave().await.ok_or_else(ApiError::interrupted)??;
+    let id = match query.number("base")? {
+        // A running node leaves once a layout has removed it.
+        Some(base) => {
+            let changes = vec![removal(me.clone())].into();
+            app.runtime.change_layout(base, changes).await.ok_or_else(ApiError::interrupted)??
+        }
+        None => app.runtime.leave().await.ok_or_else(ApiError::interrupted)??,
+    };
     let leaving =
         LeaveResponse { node_id: app.settings.node_id.to_string(), leaving: true, layout_version: id.version };
     Ok(response::json_with(StatusCode::ACCEPTED, &leaving))

@@ -1,12 +1,10 @@
 //! The part of the cluster's health that the querying node knows by itself, even about members that do not respond.
 
 use std::collections::BTreeSet;
-use std::num::NonZeroU8;
 use std::sync::Arc;
 use std::time::Duration;
 
 use quorate_api::{ClusterHealthResponse, LayoutResponse, RebalancingStatus, RegionHealth, UpgradeResponse};
-use quorate_core::config::Replication;
 use quorate_core::id::{NodeId, Region};
 use quorate_core::layout::{LayoutSnapshot, Plan, Rings};
 use quorate_core::membership::MemberEntry;
@@ -75,10 +73,8 @@ impl LocalFacts {
         let is_down = |owner: &NodeId| self.down.contains(owner);
         let outage = Outage::with_blocked_pulls(&rings, &self.layout_snapshot, is_down);
         let (unreadable, for_failures) = quorum::unavailable_percent(&outage);
-        // Such an owner still serves the read before a write.
-        let quorums = Replication { r: NonZeroU8::MIN, ..rings.replication_max() };
         let stores_nothing = |owner: &NodeId| is_down(owner) || health.cannot_store(owner.as_str());
-        let (_, for_disks) = quorum::unavailable_percent(&Outage::of(&rings, quorums, stores_nothing));
+        let (_, for_disks) = quorum::unavailable_percent(&Outage::of_writes(&rings, stores_nothing));
         region.unreadable_percent = Some(unreadable);
         region.unwritable_percent = Some(for_failures.max(for_disks));
         region
