@@ -228,7 +228,11 @@ pub const TRANSACTION_READ_BYTES_MAX: usize = 8 * 1_024 * 1_024;
 /// Most bytes of values that one transaction returns.
 pub const TRANSACTION_RETURNED_BYTES_MAX: usize = 4 * 1_024 * 1_024;
 /// Most keys of one program, most keys that it watches, and most keys of one read of several strong keys.
-pub const PROGRAM_KEYS_MAX: usize = 1_000;
+pub const PROGRAM_KEYS_MAX: usize = 10_000;
+/// Most bytes of a program's code, of the names of its keys, and of the keys and values that one log entry writes.
+pub const PROGRAM_BYTES_MAX: usize = 4 * 1_024 * 1_024;
+/// Most bytes of the replies in one log entry of programs.
+pub const PROGRAM_RETURNED_BYTES_MAX: usize = 8 * 1_024 * 1_024;
 /// Most programs that are evaluated together, and so share a log entry.
 pub(crate) const EVALUATION_PROGRAMS_MAX: usize = 256;
 /// Most bytes of values and effects that a leader holds for evaluations. It starts no further one above half of this.

@@ -22,6 +22,7 @@ use crate::raft::RaftSettings;
 use crate::rng::Rng;
 use crate::storage::Seq;
 use crate::time::{Time, WallTime};
+use crate::transaction::ProgramLimits;
 
 /// The environment of a step.
 #[derive(Clone, Debug)]
@@ -107,6 +108,10 @@ impl<S> Context<S> {
     /// Returns the cluster version.
     pub(super) fn cluster_version(&self) -> ClusterVersion {
         self.layout().map_or(ClusterVersion::OLDEST, Layout::cluster_version)
+    }
+
+    pub(super) fn program_limits(&self) -> ProgramLimits {
+        ProgramLimits::at(self.cluster_version())
     }
 
     /// Returns the Raft group that the layout names.

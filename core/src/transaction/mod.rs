@@ -12,8 +12,7 @@ use serde::{Deserialize, Serialize};
 
 pub(crate) use self::evaluation::Effects;
 pub use self::evaluation::{Evaluated, Evaluation, Execution, Item, Snapshot, Write};
-pub(crate) use self::program::check_key_count;
-pub use self::program::{KeyVersion, Program, Watched};
+pub use self::program::{KeyVersion, Program, ProgramLimits, Watched};
 pub use self::request::{
     Changed, KeyPage, KeyRange, ReadConsistency, ResponsePayload, StrongError, StrongQuery, StrongReply, StrongRequest,
     StrongResponse,
@@ -314,7 +313,7 @@ pub enum TransactionError {
     #[error("this Idempotency-Key was used for another request: choose a new one for each. Nothing was changed")]
     NameReused,
     /// A program, or a read of several keys, has too many keys.
-    #[error("a request for {keys} keys; at most {} are allowed", limits::PROGRAM_KEYS_MAX)]
+    #[error("a request for {keys} keys, which are too many")]
     TooManyProgramKeys {
         /// The number of keys.
         keys: usize,

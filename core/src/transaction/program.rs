@@ -8,6 +8,7 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
 use super::{Revision, StrongKey, TransactionError};
+use crate::cluster_version::ClusterVersion;
 use crate::limits;
 
 /// What identifies the state of a key. A renewal changes the expiry time but not the revision.
@@ -46,24 +47,60 @@ impl Program {
     pub fn all_keys(&self) -> BTreeSet<StrongKey> {
         self.keys.iter().chain(self.watched.iter().map(|watched| &watched.key)).cloned().collect()
     }
+}
 
-    /// Checks the size limits.
-    ///
-    /// # Errors
-    /// Returns a [`TransactionError`] if the program has too many keys or bytes.
-    pub(crate) fn validate(&self) -> Result<(), TransactionError> {
-        check_key_count(self.keys.len().max(self.watched.len()))?;
-        check_bytes(self.code.len())
+/// The limits of programs, and of reads of several keys, at a cluster version.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct ProgramLimits {
+    /// Most keys, and most watched keys.
+    pub keys: usize,
+    /// Most bytes of code, and most bytes of written keys and values.
+    pub bytes: usize,
+    /// Most bytes of replies.
+    pub returned_bytes: usize,
+}
+
+impl ProgramLimits {
+    /// The limits of 0.3.0. While it may lead, a request must not succeed or fail depending on who does.
+    pub const OLDEST: Self = Self {
+        keys: 1_000,
+        bytes: limits::TRANSACTION_BYTES_MAX,
+        returned_bytes: limits::TRANSACTION_RETURNED_BYTES_MAX,
+    };
+    /// The limits once the upgrade is finished.
+    pub const NEWEST: Self = Self {
+        keys: limits::PROGRAM_KEYS_MAX,
+        bytes: limits::PROGRAM_BYTES_MAX,
+        returned_bytes: limits::PROGRAM_RETURNED_BYTES_MAX,
+    };
+
+    /// Returns the limits at a cluster version.
+    #[must_use]
+    pub fn at(cluster_version: ClusterVersion) -> Self {
+        if cluster_version >= ClusterVersion::LARGE_PROGRAMS { Self::NEWEST } else { Self::OLDEST }
+    }
+
+    /// Checks the size of a program.
+    pub(crate) fn check_program(self, program: &Program) -> Result<(), TransactionError> {
+        self.check_keys(program.keys.iter())?;
+        self.check_keys(program.watched.iter().map(|watched| &watched.key))?;
+        check_bytes(program.code.len(), self.bytes)
+    }
+
+    /// Checks the number of keys, and the size of their names, which the guards of a log entry repeat.
+    pub(crate) fn check_keys<'a>(
+        self,
+        keys: impl ExactSizeIterator<Item = &'a StrongKey>,
+    ) -> Result<(), TransactionError> {
+        if keys.len() > self.keys {
+            return Err(TransactionError::TooManyProgramKeys { keys: keys.len() });
+        }
+        check_bytes(keys.map(|key| key.as_bytes().len()).sum(), self.bytes)
     }
 }
 
-/// Checks the number of keys of a program, or of a read of several keys.
-pub(crate) const fn check_key_count(keys: usize) -> Result<(), TransactionError> {
-    if keys > limits::PROGRAM_KEYS_MAX { Err(TransactionError::TooManyProgramKeys { keys }) } else { Ok(()) }
-}
-
-pub(super) fn check_bytes(bytes: usize) -> Result<(), TransactionError> {
-    if bytes > limits::TRANSACTION_BYTES_MAX {
+pub(super) fn check_bytes(bytes: usize, bytes_max: usize) -> Result<(), TransactionError> {
+    if bytes > bytes_max {
         return Err(TransactionError::TooLarge { bytes: u64::try_from(bytes).unwrap_or(u64::MAX) });
     }
     Ok(())

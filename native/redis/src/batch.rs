@@ -2,7 +2,7 @@
 //! program, so its encoding may only gain variants.
 
 use bytes::Bytes;
-use quorate_core::limits::TRANSACTION_RETURNED_BYTES_MAX;
+use quorate_core::limits::PROGRAM_RETURNED_BYTES_MAX;
 use quorate_core::transaction::Execution;
 use serde::{Deserialize, Serialize};
 
@@ -77,6 +77,6 @@ impl Batch {
     /// returning too much.
     #[must_use]
     pub const fn must_split(execution: &Execution) -> bool {
-        execution.reply.len() > TRANSACTION_RETURNED_BYTES_MAX
+        execution.reply.len() > PROGRAM_RETURNED_BYTES_MAX
     }
 }

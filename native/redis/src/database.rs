@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use quorate_core::change::CrdtType;
-use quorate_core::limits::{TRANSACTION_BYTES_MAX, TRANSACTION_READ_BYTES_MAX};
+use quorate_core::limits::{PROGRAM_BYTES_MAX, TRANSACTION_READ_BYTES_MAX};
 use quorate_core::transaction::{Item, Snapshot, StrongKey, Write};
 use quorate_core::value::Value;
 use xxhash_rust::xxh64::xxh64;
@@ -217,7 +217,7 @@ impl<'a> Database<'a> {
         let (before, result, after) = (slot.written_bytes(is_shared), change(slot), slot.written_bytes(is_shared));
         self.written_bytes = self.written_bytes - before + after;
         self.written_bytes_peak = self.written_bytes_peak.max(self.written_bytes);
-        if self.written_bytes > TRANSACTION_BYTES_MAX {
+        if self.written_bytes > PROGRAM_BYTES_MAX {
             self.budget.exceed(Excess::WrittenBytes);
         }
         Ok(result)
@@ -379,7 +379,7 @@ impl<'a> Database<'a> {
         let items = self.slots.keys().filter_map(|key| self.snapshot.items.get(key));
         let read_bytes: usize = items.map(|item| item.value.bytes.len()).sum();
         let key_bytes: usize = self.slots.keys().map(|key| 2 * key.as_bytes().len()).sum();
-        self.written_bytes_peak + key_bytes > TRANSACTION_BYTES_MAX
+        self.written_bytes_peak + key_bytes > PROGRAM_BYTES_MAX
             || self.written_bytes_peak + read_bytes > TRANSACTION_READ_BYTES_MAX
     }
 
@@ -405,7 +405,7 @@ impl<'a> Database<'a> {
                 bytes += key.as_bytes().len() + if let Write::Put(item) = &write { item.value.bytes.len() } else { 0 };
                 writes.push((key.clone(), write));
             }
-            if bytes > TRANSACTION_BYTES_MAX {
+            if bytes > PROGRAM_BYTES_MAX {
                 return Err(Excess::WrittenBytes);
             }
         }

@@ -4,7 +4,7 @@
 //! until one step is left, which gets the error. Steps that share a batch also keep a margin from each limit: one of
 //! them could otherwise pass only because of what another has deleted or decoded.
 
-use quorate_core::limits::{TRANSACTION_BYTES_MAX, TRANSACTION_RETURNED_BYTES_MAX};
+use quorate_core::limits::{PROGRAM_BYTES_MAX, PROGRAM_RETURNED_BYTES_MAX};
 use quorate_core::transaction::{Execution, Snapshot, Watched};
 
 use crate::batch::{Batch, Command, Step};
@@ -53,7 +53,7 @@ impl Batch {
     /// Returns the result of a batch that has exceeded a limit.
     pub(crate) fn reject(&self, excess: &Excess) -> Execution {
         if self.is_shared() || *excess == Excess::ReplyBytes && self.steps.len() > 1 {
-            return Execution { writes: Vec::new(), reply: vec![0; TRANSACTION_RETURNED_BYTES_MAX + 1].into() };
+            return Execution { writes: Vec::new(), reply: vec![0; PROGRAM_RETURNED_BYTES_MAX + 1].into() };
         }
         let mut out = Vec::new();
         for step in &self.steps {
@@ -73,8 +73,8 @@ fn error_of(excess: &Excess, is_transaction: bool) -> Error {
         Excess::Rejected(error) if is_transaction => return error.discarding_transaction(),
         Excess::Rejected(error) => return Error(format!("{}; the script's writes were discarded", error.0).into()),
         Excess::Work => "needs too much CPU time".to_owned(),
-        Excess::WrittenBytes => format!("would write more than {TRANSACTION_BYTES_MAX} bytes"),
-        Excess::ReplyBytes => format!("would return more than {TRANSACTION_RETURNED_BYTES_MAX} bytes"),
+        Excess::WrittenBytes => format!("would write more than {PROGRAM_BYTES_MAX} bytes"),
+        Excess::ReplyBytes => format!("would return more than {PROGRAM_RETURNED_BYTES_MAX} bytes"),
     };
     let subject = if is_transaction { "EXECABORT the transaction" } else { "ERR the command" };
     Error(format!("{subject} {reason}: split it. Nothing was changed").into())
@@ -84,7 +84,7 @@ fn run_step(db: &mut Database<'_>, step: &Step, out: &mut Vec<u8>) {
     match step {
         _ if db.budget.is_exhausted() => {}
         Step::Command(command) => {
-            Reply::from(run_command(db, command)).encode_within(db.protocol, out, TRANSACTION_RETURNED_BYTES_MAX);
+            Reply::from(run_command(db, command)).encode_within(db.protocol, out, PROGRAM_RETURNED_BYTES_MAX);
         }
         Step::Reply(encoded) => out.extend_from_slice(encoded),
         Step::Exec { steps, .. } => {
@@ -92,7 +92,7 @@ fn run_step(db: &mut Database<'_>, step: &Step, out: &mut Vec<u8>) {
             steps.iter().for_each(|step| run_step(db, step, out));
         }
     }
-    if out.len() > TRANSACTION_RETURNED_BYTES_MAX {
+    if out.len() > PROGRAM_RETURNED_BYTES_MAX {
         db.budget.exceed(Excess::ReplyBytes);
     }
 }
@@ -125,13 +125,13 @@ mod tests {
     #[test]
     fn a_batch_that_exceeds_a_limit_has_no_writes() {
         let cases = [
-            ("SETRANGE b 999999 x", 1, "would write more than 1114112 bytes"),
-            ("GET a", 5, "would return more than 4194304 bytes"),
+            ("COPY a #", 4, "would write more than 4194304 bytes"),
+            ("GET a", 9, "would return more than 8388608 bytes"),
             ("APPEND a x", 2_000, "needs too much CPU time"),
         ];
         for (line, count, reason) in cases {
             let mut steps = vec![command("SETRANGE a 999999 x")];
-            steps.extend(vec![command(line); count]);
+            steps.extend((0..count).map(|number| command(&line.replace('#', &number.to_string()))));
             let pipeline = run(steps.clone());
             assert!(pipeline.writes.is_empty() && Batch::must_split(&pipeline), "{line}");
             let transaction = apply(batch(vec![Step::Reply("+OK\r\n".into()), exec(steps)]), &mut Snapshot::default());

@@ -241,7 +241,8 @@ impl Requests {
         let ReadSet { versions, items, bytes } = read;
         if !members.is_empty() {
             let snapshot = Snapshot { clock_ms, wall: context.wall, items, has_watched_change: false };
-            context.effects.push(Output::Evaluate(Box::new(Evaluation { id, snapshot, programs })));
+            let evaluation = Evaluation { id, snapshot, programs, limits: context.program_limits() };
+            context.effects.push(Output::Evaluate(Box::new(evaluation)));
             let batch = Batch { members, versions, value_bytes: bytes };
             self.programs.bytes += batch.bytes();
             self.programs.evaluating.insert(id, (context.now() + EVALUATION_TIMEOUT, batch));

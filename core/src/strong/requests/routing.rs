@@ -15,9 +15,7 @@ use crate::planted::planted;
 use crate::storage::{Storage, StorageError};
 use crate::strong::context::Context;
 use crate::strong::replica::Replica;
-use crate::transaction::{
-    ResponsePayload, StrongError, StrongQuery, StrongReply, StrongRequest, StrongResponse, check_key_count,
-};
+use crate::transaction::{ResponsePayload, StrongError, StrongQuery, StrongReply, StrongRequest, StrongResponse};
 
 impl Requests {
     /// Accepts or rejects a request. `is_unreadable` is true if the store has a replica that it cannot load.
@@ -44,8 +42,8 @@ impl Requests {
             query if self.pending.is_full(query) => Some(StrongError::Overloaded),
             StrongQuery::Transact { transaction, .. } => transaction.validate().err().map(StrongError::Transaction),
             StrongQuery::Advance { beyond } => advance_rejection(*beyond),
-            StrongQuery::Read { keys, .. } => check_key_count(keys.len()).err().map(Into::into),
-            StrongQuery::Run { program, .. } => program.validate().err().map(Into::into),
+            StrongQuery::Read { keys, .. } => context.program_limits().check_keys(keys.iter()).err().map(Into::into),
+            StrongQuery::Run { program, .. } => context.program_limits().check_program(program).err().map(Into::into),
             _ => None,
         };
         let needs_group = !matches!(request.query, StrongQuery::Recover { .. });

@@ -6,9 +6,9 @@ use alloc::vec::Vec;
 
 use bytes::Bytes;
 
-use super::program::{KeyVersion, Program, Watched, check_bytes};
+use super::program::{KeyVersion, Program, ProgramLimits, Watched, check_bytes};
 use super::{Op, Stored, StrongError, StrongKey, TransactionError};
-use crate::limits;
+use crate::limits::TRANSACTION_BYTES_MAX;
 use crate::planted::{Planted, planted};
 use crate::time::WallTime;
 use crate::value::Value;
@@ -68,6 +68,7 @@ pub struct Evaluation {
     pub(crate) snapshot: Snapshot,
     /// Each program, and whether one of its watched keys had changed before this evaluation.
     pub(crate) programs: Vec<(Program, bool)>,
+    pub(crate) limits: ProgramLimits,
 }
 
 /// The result of an [`Evaluation`].
@@ -100,7 +101,7 @@ impl Evaluation {
         self,
         mut execute: impl FnMut(&Program, &Snapshot) -> Option<Result<Execution, Program>>,
     ) -> Evaluated {
-        let Self { id, mut snapshot, programs } = self;
+        let Self { id, mut snapshot, programs, limits } = self;
         let (mut effects, mut rejection, mut replacement) = (Effects::default(), StrongError::Overloaded, None);
         for (program, had_changed) in programs {
             let is_changed = |watched: &Watched| effects.changes.contains_key(&watched.key);
@@ -108,7 +109,7 @@ impl Evaluation {
             let execution = match execute(&program, &snapshot) {
                 Some(Ok(execution)) => execution,
                 Some(Err(next)) => {
-                    match next.validate() {
+                    match limits.check_program(&next) {
                         Ok(()) => replacement = Some(Box::new(next)),
                         Err(error) => rejection = error.into(),
                     }
@@ -116,7 +117,7 @@ impl Evaluation {
                 }
                 None => break,
             };
-            if let Err(error) = effects.check(&program, &execution) {
+            if let Err(error) = effects.check(&program, &execution, limits) {
                 rejection = error.into();
                 break;
             }
@@ -159,15 +160,17 @@ impl Effects {
     }
 
     /// Checks that an execution keeps to its keys, and fits into the same log entry.
-    fn check(&self, program: &Program, execution: &Execution) -> Result<(), TransactionError> {
+    fn check(&self, program: &Program, execution: &Execution, limits: ProgramLimits) -> Result<(), TransactionError> {
         let declared: BTreeSet<&StrongKey> = program.keys.iter().collect();
         if let Some((key, _)) = execution.writes.iter().find(|(key, _)| !declared.contains(key)) {
             return Err(TransactionError::UndeclaredKey(key.clone()));
         }
-        if self.reply_bytes + execution.reply.len() > limits::TRANSACTION_RETURNED_BYTES_MAX {
+        if self.reply_bytes + execution.reply.len() > limits.returned_bytes {
             return Err(TransactionError::ReturnsTooMuch);
         }
-        check_bytes(self.written_bytes + written_bytes(execution))
+        // A backup restores each key with a transaction.
+        execution.writes.iter().try_for_each(|write| check_bytes(write_bytes(write), TRANSACTION_BYTES_MAX))?;
+        check_bytes(self.written_bytes + written_bytes(execution), limits.bytes)
     }
 
     fn add(&mut self, snapshot: &mut Snapshot, execution: Execution) {
@@ -221,8 +224,12 @@ impl Effects {
 }
 
 fn written_bytes(execution: &Execution) -> usize {
-    let value_bytes = |write: &Write| if let Write::Put(item) = write { item.value.bytes.len() } else { 0 };
-    execution.writes.iter().map(|(key, write)| key.as_bytes().len() + value_bytes(write)).sum()
+    execution.writes.iter().map(write_bytes).sum()
+}
+
+fn write_bytes((key, write): &(StrongKey, Write)) -> usize {
+    let value_bytes = if let Write::Put(item) = write { item.value.bytes.len() } else { 0 };
+    key.as_bytes().len() + value_bytes
 }
 
 #[cfg(test)]

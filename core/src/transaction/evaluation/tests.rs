@@ -4,6 +4,7 @@ use alloc::string::String;
 use alloc::vec;
 
 use super::*;
+use crate::cluster_version::ClusterVersion;
 use crate::transaction::Revision;
 
 const NOW_MS: u64 = 100;
@@ -22,7 +23,7 @@ fn evaluation(exists: bool, programs: usize) -> Evaluation {
     let watched = vec![Watched { key: key("k"), at: Revision(0), version: None }];
     let program = Program { keys: vec![key("k")], watched, code: Bytes::new() };
     let snapshot = Snapshot { clock_ms: NOW_MS, items, ..Snapshot::default() };
-    Evaluation { id: 0, snapshot, programs: vec![(program, false); programs] }
+    Evaluation { id: 0, snapshot, programs: vec![(program, false); programs], limits: ProgramLimits::OLDEST }
 }
 
 fn writing(name: &str, write: Write) -> Execution {
@@ -63,7 +64,7 @@ fn a_program_sees_the_writes_of_earlier_ones_and_they_count_as_watched_changes()
 
 #[test]
 fn an_evaluation_ends_before_the_first_program_that_does_not_fit_and_rejects_only_the_first() {
-    let (written, returned) = (limits::TRANSACTION_BYTES_MAX, limits::TRANSACTION_RETURNED_BYTES_MAX);
+    let (written, returned) = (ProgramLimits::OLDEST.bytes, ProgramLimits::OLDEST.returned_bytes);
     let large = |bytes| writing("k", Write::Put(Item { value: Value::json(vec![b'1'; bytes]), deadline_ms: None }));
     let replying = |bytes| Execution { reply: vec![0; bytes].into(), ..Execution::default() };
     let stray = || writing("other", Write::Delete);
@@ -80,5 +81,24 @@ fn an_evaluation_ends_before_the_first_program_that_does_not_fit_and_rejects_onl
         let mut executions = executions.into_iter();
         let effects = evaluation(true, 3).run(|_, _| executions.next()).effects;
         assert_eq!(effects.map(|effects| effects.replies.len()), expected);
+    }
+}
+
+#[test]
+fn the_limits_rise_with_the_cluster_version_except_for_a_single_value() {
+    const MIB: usize = 1 << 20;
+    let put = |bytes| (key("k"), Write::Put(Item { value: Value::json(vec![b'1'; bytes]), deadline_ms: None }));
+    for (values, value_bytes, reply_bytes, accepted) in [
+        (1, MIB, 4 * MIB, [true, true]),
+        (3, MIB, 0, [false, true]),
+        (4, MIB, 0, [false, false]),
+        (1, TRANSACTION_BYTES_MAX, 0, [false, false]),
+        (0, 0, 8 * MIB, [false, true]),
+        (0, 0, 8 * MIB + 1, [false, false]),
+    ] {
+        let execution = Execution { writes: vec![put(value_bytes); values], reply: vec![0; reply_bytes].into() };
+        let run = |limits| Evaluation { limits, ..evaluation(true, 1) }.run(|_, _| Some(execution.clone()));
+        let found = [18, 19].map(|version| run(ProgramLimits::at(ClusterVersion::new(version))).effects.is_ok());
+        assert_eq!(found, accepted, "{values} values of {value_bytes} bytes, and a reply of {reply_bytes}");
     }
 }

@@ -23,6 +23,10 @@ pub(super) const COMMAND_STATE_BYTES: usize = 384;
 pub(super) const COMMAND_OVERHEAD_BYTES: usize = 16 * MIB;
 /// Most commands that are executed together, unless they belong to one `MULTI`.
 pub(super) const GROUP_STEPS_MAX: usize = 1_000;
+/// Most keys of commands that are executed together, unless they belong to one `MULTI`, and of one part of a large delete.
+pub(super) const GROUP_KEYS_MAX: usize = 1_000;
+/// The memory that each key of a command takes on the strong port, in requests, queues and results, beyond its value.
+pub(super) const STRONG_KEY_BYTES: usize = 512;
 /// Most bytes of commands that are executed together, unless they belong to one `MULTI`.
 pub(super) const GROUP_BYTES_MAX: usize = MIB;
 /// Most scripts that are executed together, unless they belong to one `MULTI`. They share the leader's timeout.

@@ -1,6 +1,7 @@
 //! The event loop of a state machine. Each turn drains the queue, steps once per input, syncs once, and executes the
 //! outputs.
 
+use std::collections::VecDeque;
 use std::io;
 use std::task::{Context, Poll, Waker};
 use std::thread;
@@ -144,12 +145,15 @@ impl<M: Machine> Driver<M> {
             let now = self.begin_step(&mut due);
             due.add(self.machine.on_durable(now, upto));
         }
-        let mut waiting = std::mem::take(&mut self.waiting);
-        for input in waiting.drain(..) {
+        let begun = self.last;
+        let mut waiting = VecDeque::from(std::mem::take(&mut self.waiting));
+        while self.last.since(begun) < M::TURN_TIME_MAX
+            && let Some(input) = waiting.pop_front()
+        {
             let now = self.begin_step(&mut due);
             due.add(self.machine.on_input(now, input));
         }
-        self.waiting = waiting;
+        self.waiting = waiting.into();
         let now = self.begin_step(&mut due);
         due.add(self.machine.on_time(now));
         self.flush_outputs();

@@ -1,6 +1,7 @@
 //! The interface between a state machine of the core and the event loop that drives it.
 
 use std::task::Waker;
+use std::time::Duration;
 
 use quorate_core::storage::Seq;
 use quorate_core::time::Time;
@@ -37,6 +38,10 @@ pub(super) trait Machine: Send + 'static {
 
     /// The class of its writes, if they are throttled when free space is short.
     const WRITER: Option<Writer> = None;
+
+    /// The time after which a turn leaves its remaining inputs to the next, so that timers and outputs need not wait for
+    /// them. Only for a state machine without [`Self::STEPS`].
+    const TURN_TIME_MAX: Duration = Duration::MAX;
 
     /// Estimates the work for an input, if short turns may run on a connection thread.
     const STEPS: Option<fn(&Self::Input) -> usize> = None;

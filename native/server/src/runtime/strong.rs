@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 use std::task::Waker;
+use std::time::Duration;
 
 use quorate_core::id::Token;
 use quorate_core::storage::Seq;
@@ -144,6 +145,9 @@ impl Machine for StrongMachine {
 
     /// Raft's votes and log must be fsynced in every durability mode.
     const WAITS_FOR_DISK: bool = true;
+
+    /// Each step may apply an entry with thousands of keys, and heartbeats leave only at the end of a turn.
+    const TURN_TIME_MAX: Duration = Duration::from_millis(20);
 
     fn report_abandoned(&mut self, now: Time) -> Due {
         let mut due = Due::default();

@@ -8,12 +8,12 @@ use crate::support::wait_until;
 fn a_command_above_a_limit_gets_an_error_and_keeps_the_connection() {
     let cluster = start(1, &["--max-value-size", "100KiB"]);
     let set = |bytes: usize| format!("SET k {}", "v".repeat(bytes));
-    let keys = (0..1_001).fold("MGET".to_owned(), |line, key| format!("{line} {key}"));
+    let keys = (0..10_001).fold("MGET".to_owned(), |line, key| format!("{line} {key}"));
     strong(&cluster.nodes[0]).expect(&[
         (&set(102_400), "+OK"),
         (&set(102_401), "-ERR an argument of 102401 bytes exceeds this port's limit of 102400 bytes"),
         (&format!("GET {}", "k".repeat(1_024)), "-ERR key is too long"),
-        (&keys, "-ERR a command or transaction may use at most 1000 keys"),
+        (&keys, "-ERR a command or transaction may use at most 10000 keys: split it. Nothing"),
         (&format!("MGET{}", " k".repeat(350_000)), "-ERR the command exceeds the limit of 16879616 bytes"),
         ("MULTI", "+OK"),
         ("DEL k", "+QUEUED"),
@@ -28,18 +28,13 @@ fn a_pipeline_that_is_too_large_for_one_request_is_split_but_a_transaction_is_no
     let cluster = start(1, &[]);
     let mut client = strong(&cluster.nodes[0]);
     // Short commands with large effects, and then with large responses.
-    client.expect(
-        &["a", "b", "c"].map(|key| format!("SETRANGE {key} 599999 x")).each_ref().map(|line| (&**line, ":600000")),
-    );
-    client.send(&vec![vec!["GET", "a"]; 9]);
-    assert!((0..9).all(|_| matches!(client.read(), Value::Bulk(bytes) if bytes.len() == 600_000)));
-    client.expect(&[
-        ("MULTI", "+OK"),
-        ("APPEND a y", "+QUEUED"),
-        ("APPEND b y", "+QUEUED"),
-        ("EXEC", "-EXECABORT"),
-        ("STRLEN a", ":600000"),
-    ]);
+    let lines = ["a", "b", "c", "d", "e", "f", "g"].map(|key| format!("SETRANGE {key} 599999 x"));
+    client.expect(&lines.each_ref().map(|line| (&**line, ":600000")));
+    client.send(&vec![vec!["GET", "a"]; 15]);
+    assert!((0..15).all(|_| matches!(client.read(), Value::Bulk(bytes) if bytes.len() == 600_000)));
+    client.expect(&[("MULTI", "+OK"), ("APPEND a y", "+QUEUED")]);
+    client.expect(&lines.each_ref().map(|line| (&**line, "+QUEUED")));
+    client.expect(&[("EXEC", "-EXECABORT"), ("STRLEN a", ":600000")]);
     (0..14).for_each(|key| client.expect(&[(&format!("COPY a {key}"), ":1")]));
     let guarded = "if redis.call('exists', 'a') == 0 then for key = 0, 13 do redis.call('del', key) end end return 1";
     assert_eq!(
@@ -54,7 +49,7 @@ fn deletes_and_existence_checks_of_any_size_succeed_on_both_ports() {
     let cluster = start(1, &[]);
     let large: Vec<_> = (0..18).map(|number| format!("large{number}")).collect();
     let value = "v".repeat(1 << 20);
-    let absent = (0..1_100).map(|number| format!("absent{number}")).collect::<Vec<_>>().join(" ");
+    let absent = (0..10_100).map(|number| format!("absent{number}")).collect::<Vec<_>>().join(" ");
     // More than the memory of any other command.
     let repeated = format!(" {}", "k".repeat(1_000)).repeat(17_100);
     for mut client in [strong, eventual].map(|connect| connect(&cluster.nodes[0])) {

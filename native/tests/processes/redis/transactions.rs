@@ -77,11 +77,11 @@ fn any_change_through_another_node_aborts_a_watching_transaction() {
 #[test]
 fn a_transaction_does_not_run_after_its_watch_has_failed() {
     let cluster = start(1, &[]);
-    let too_many = (0..1_001).fold("WATCH".to_owned(), |line, key| format!("{line} {key}"));
+    let too_many = (0..10_001).fold("WATCH".to_owned(), |line, key| format!("{line} {key}"));
     let with_key_of = |bytes| format!("WATCH k {}", "x".repeat(bytes));
     let too_long = "-ERR key is too long: with its prefix 'redis/DB/' it may have 1024 bytes";
     for failure in [
-        (&*too_many, "-ERR a connection may watch at most 1000 keys"),
+        (&*too_many, "-ERR a connection may watch at most 10000 keys"),
         (&with_key_of(1_100), too_long),
         (&with_key_of(2_000_000), "-ERR the keys of WATCH are too large, so the next EXEC will abort"),
     ] {

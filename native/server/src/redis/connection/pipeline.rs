@@ -193,7 +193,8 @@ impl<'a> Pipeline<'a> {
         let Executor { service, session, .. } = &mut self.executor;
         let keys = self.watches.new_among(&label.keys)?;
         if !keys.is_empty() {
-            self.watches.add(strong::watch(service, session, keys).await.map_err(|error| errors::of_strong(&error))?);
+            let watched = strong::watch(service, session, keys).await;
+            self.watches.add(watched.map_err(|error| errors::of_program(&error, service.program_limits()))?);
         }
         Ok(())
     }

@@ -147,7 +147,7 @@ impl<'a> Executor<'a> {
             let needs_parts = is_too_large || error == StrongError::Full && matches!(group.steps[0], Step::Command(_));
             if !is_divisible || !needs_parts {
                 session.is_closing = error == StrongError::NoMajority { write: true };
-                return Some(Err(errors::of_strong(&error)));
+                return Some(Err(errors::of_program(&error, service.program_limits())));
             }
         }
         Some(Box::pin(parts::execute(service, session, &group.steps[0])).await)

@@ -1,10 +1,11 @@
 //! Consecutive commands of a connection that are executed together.
 
-use quorate_core::limits::PROGRAM_KEYS_MAX;
 use quorate_core::transaction::StrongKey;
 use quorate_redis::Step;
 
-use crate::redis::limits::{ARGUMENT_OVERHEAD_BYTES, GROUP_BYTES_MAX, GROUP_SCRIPTS_MAX, GROUP_STEPS_MAX};
+use crate::redis::limits::{
+    ARGUMENT_OVERHEAD_BYTES, GROUP_BYTES_MAX, GROUP_KEYS_MAX, GROUP_SCRIPTS_MAX, GROUP_STEPS_MAX,
+};
 use crate::redis::protocol::parser::{charge_of, memory_of};
 
 /// What is known about a step before it runs.
@@ -94,7 +95,7 @@ impl Group {
     /// Returns true if a step of this size may join. An empty group takes any.
     pub(crate) const fn has_capacity_for(&self, size: Size) -> bool {
         let Size { bytes, keys, scripts, .. } = self.size.plus(size);
-        let fits = bytes <= GROUP_BYTES_MAX && keys <= PROGRAM_KEYS_MAX && scripts <= GROUP_SCRIPTS_MAX;
+        let fits = bytes <= GROUP_BYTES_MAX && keys <= GROUP_KEYS_MAX && scripts <= GROUP_SCRIPTS_MAX;
         self.is_empty() || fits && self.steps.len() < GROUP_STEPS_MAX
     }
 

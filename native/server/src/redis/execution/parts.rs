@@ -2,7 +2,6 @@
 //! atomic.
 
 use bytes::Bytes;
-use quorate_core::limits::PROGRAM_KEYS_MAX;
 use quorate_core::transaction::{StrongError, TransactionError};
 use quorate_redis::key::strong_key;
 use quorate_redis::{Access, Command, Error, Reply, Step, table};
@@ -10,6 +9,7 @@ use quorate_redis::{Access, Command, Error, Reply, Step, table};
 use super::group::{Group, Label};
 use super::strong;
 use crate::redis::divisible;
+use crate::redis::limits::GROUP_KEYS_MAX;
 use crate::redis::protocol::errors;
 use crate::redis::state::service::Service;
 use crate::redis::state::session::Session;
@@ -35,7 +35,7 @@ pub(crate) async fn execute(service: &Service, session: &mut Session, step: &Ste
         operations.extend(command.args[1..].iter().map(|key| Operation { index, command, key }));
     }
     let (mut totals, mut deleted) = (vec![0; step.commands().count()], 0);
-    let mut parts: Vec<_> = operations.chunks(PROGRAM_KEYS_MAX).rev().collect();
+    let mut parts: Vec<_> = operations.chunks(GROUP_KEYS_MAX).rev().collect();
     while let Some(part) = parts.pop() {
         match execute_part(service, session, part).await {
             Ok(counts) => part.iter().zip(counts).for_each(|(operation, count)| {

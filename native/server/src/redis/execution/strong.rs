@@ -16,7 +16,7 @@ use quorate_redis::{Batch, Command, Step, Task};
 use super::group::Group;
 use crate::epoch;
 use crate::memory::UNCHARGED_BYTES;
-use crate::redis::limits::INLINE_WORK_MAX;
+use crate::redis::limits::{GROUP_KEYS_MAX, INLINE_WORK_MAX, STRONG_KEY_BYTES};
 use crate::redis::port::Port;
 use crate::redis::state::service::Service;
 use crate::redis::state::session::Session;
@@ -42,6 +42,7 @@ pub(crate) async fn execute(
         service.strong(StrongQuery::Transact { name: None, transaction: Transaction::of(vec![put]) }).await?;
         return Ok(Bytes::from_static(b"+OK\r\n"));
     }
+    charge_keys(session, keys.len() + watched.len()).await?;
     let (seed, steps) = (RandomState::new().hash_one(0), std::mem::take(&mut group.steps));
     let mut task = Task::new(Batch { protocol: session.protocol, string_bytes_max, seed, steps }, keys, watched);
     if group.has_script() {
@@ -60,6 +61,11 @@ pub(crate) async fn execute(
     let (written, responses) = Task::split_reply(reply?);
     group.add_script_keys(written);
     Ok(responses)
+}
+
+/// Waits for the memory that the keys of a request take.
+async fn charge_keys(session: &Session, keys: usize) -> Result<(), StrongError> {
+    session.account.spend(keys * STRONG_KEY_BYTES).await.map_err(|_| StrongError::Overloaded)
 }
 
 async fn execute_task(
@@ -128,6 +134,7 @@ pub(crate) async fn watch(
     session: &mut Session,
     keys: Vec<StrongKey>,
 ) -> Result<Vec<Watched>, StrongError> {
+    charge_keys(session, keys.len()).await?;
     let mut found = read(service, session, &keys).await?;
     for _ in 1..WATCH_ATTEMPTS {
         if !found.has_expired_key() {
@@ -220,7 +227,8 @@ async fn evaluate(
     found: Values,
 ) -> Result<Local, StrongError> {
     let (mark, snapshot) = (found.spent_before, found.into_snapshot(task));
-    let execution = if !group.may_be_slow() && group.size.bytes * session.read_bytes <= INLINE_WORK_MAX {
+    let is_small = task.keys.len() <= GROUP_KEYS_MAX && group.size.bytes * session.read_bytes <= INLINE_WORK_MAX;
+    let execution = if is_small && !group.may_be_slow() {
         task.run(&snapshot)
     } else {
         let result = service.runtime.evaluate(task.clone(), snapshot.clone()).await.ok_or(StrongError::Overloaded)?;
@@ -235,7 +243,7 @@ async fn evaluate(
             .map(|()| Local::NeedsKeys)
             .map_err(|_| StrongError::Overloaded);
     };
-    if Batch::must_split(&execution) {
+    if Batch::must_split(&execution) || execution.reply.len() > service.program_limits().returned_bytes {
         return Err(TransactionError::ReturnsTooMuch.into());
     }
     // The responses are copied to the output.

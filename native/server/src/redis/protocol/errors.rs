@@ -2,11 +2,9 @@
 
 use quorate_core::change::CrdtType;
 use quorate_core::error::RequestError;
-use quorate_core::limits::{
-    PROGRAM_KEYS_MAX, TRANSACTION_BYTES_MAX, TRANSACTION_READ_BYTES_MAX, TRANSACTION_RETURNED_BYTES_MAX,
-};
+use quorate_core::limits::{TRANSACTION_BYTES_MAX, TRANSACTION_READ_BYTES_MAX};
 use quorate_core::listing::ListError;
-use quorate_core::transaction::{StrongError, TransactionError};
+use quorate_core::transaction::{ProgramLimits, StrongError, TransactionError};
 use quorate_redis::Error;
 use quorate_redis::number::NOT_AN_INTEGER;
 
@@ -22,7 +20,6 @@ const UNKNOWN_OUTCOME: Error = Error::fixed(
 pub(crate) fn of_strong(error: &StrongError) -> Error {
     let code = match error {
         StrongError::NoMajority { write: true } => return UNKNOWN_OUTCOME,
-        StrongError::Transaction(error) => return of_transaction(error),
         StrongError::NoMajority { write: false } | StrongError::NotBootstrapped { .. } => "CLUSTERDOWN",
         StrongError::Overloaded | StrongError::Abandoned => "TRYAGAIN",
         StrongError::Full => "OOM",
@@ -31,15 +28,25 @@ pub(crate) fn of_strong(error: &StrongError) -> Error {
     Error(format!("{code} {error}").into())
 }
 
-fn of_transaction(error: &TransactionError) -> Error {
-    let (verb, max, unit) = match error {
-        TransactionError::TooLarge { .. } => ("send or write", TRANSACTION_BYTES_MAX, "bytes"),
-        TransactionError::ReadsTooMuch => ("read", TRANSACTION_READ_BYTES_MAX, "bytes"),
-        TransactionError::ReturnsTooMuch => ("return", TRANSACTION_RETURNED_BYTES_MAX, "bytes"),
-        TransactionError::TooManyProgramKeys { .. } => ("use", PROGRAM_KEYS_MAX, "keys"),
-        _ => return Error::new(error),
+/// Like [`of_strong`], for a request that may have exceeded these limits.
+pub(crate) fn of_program(error: &StrongError, limits: ProgramLimits) -> Error {
+    let StrongError::Transaction(rejection) = error else { return of_strong(error) };
+    let (verb, unit, max): (_, _, fn(ProgramLimits) -> usize) = match rejection {
+        TransactionError::TooLarge { bytes } if *bytes <= limits.bytes as u64 => {
+            ("write", "bytes for one key and its value", |_| TRANSACTION_BYTES_MAX)
+        }
+        TransactionError::TooLarge { .. } => ("send or write", "bytes", |limits| limits.bytes),
+        TransactionError::ReadsTooMuch => ("read", "bytes", |_| TRANSACTION_READ_BYTES_MAX),
+        TransactionError::ReturnsTooMuch => ("return", "bytes", |limits| limits.returned_bytes),
+        TransactionError::TooManyProgramKeys { .. } => ("use", "keys", |limits| limits.keys),
+        _ => return of_strong(error),
     };
-    Error::new(format_args!("a command or transaction may {verb} at most {max} {unit}: split it. Nothing was changed"))
+    let (max, raised) = (max(limits), max(ProgramLimits::NEWEST));
+    let remedy =
+        if max < raised { format!(", or run `quorate upgrade finish` to allow {raised}") } else { String::new() };
+    Error::new(format_args!(
+        "a command or transaction may {verb} at most {max} {unit}: split it{remedy}. Nothing was changed"
+    ))
 }
 
 pub(crate) fn of_memory(error: Exhausted) -> Error {

@@ -8,7 +8,7 @@ use quorate_core::error::RequestError;
 use quorate_core::event::OperationKind;
 use quorate_core::limits::TRANSACTION_BYTES_MAX;
 use quorate_core::shard::{Reply, Request};
-use quorate_core::transaction::{StrongError, StrongQuery, StrongResponse};
+use quorate_core::transaction::{ProgramLimits, StrongError, StrongQuery, StrongResponse};
 use quorate_redis::Error;
 
 use super::clients::Clients;
@@ -119,6 +119,11 @@ impl Service {
             Port::Strong => configured.min(TRANSACTION_BYTES_MAX),
             Port::Eventual => configured,
         }
+    }
+
+    /// Returns the limits of a command on the strong port.
+    pub(crate) fn program_limits(&self) -> ProgramLimits {
+        ProgramLimits::at(self.runtime.replication.cluster_version())
     }
 
     /// Executes a request for strong keys, records it in the metrics, and charges its result to the connection.

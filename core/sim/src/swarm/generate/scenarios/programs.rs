@@ -3,7 +3,7 @@
 use alloc::format;
 use core::time::Duration;
 
-use quorate_core::limits;
+use quorate_core::transaction::ProgramLimits;
 
 use super::Scene;
 use crate::swarm::generate::programs::increment;
@@ -55,13 +55,13 @@ fn full_disks(scene: &mut Scene<'_>) {
     scene.each(|node| Action::Disk { node, fault: DiskFault::Healthy });
 }
 
-/// One revision writes as many keys as a program may have. A client watches them, and they expire together.
+/// One revision writes as many keys as a program may have at every cluster version. A client watches them, and they expire together.
 fn many_keys(scene: &mut Scene<'_>) {
     scene.send_request(StrongOperation::Follow { prefix: "many/".into(), watchers: 1, lasts: Duration::from_secs(3) });
     scene.wait(200, 300);
     let acquire = |number| ProgramCommand::Acquire { key: format!("many/{number}"), ttl_ms: 1_500 };
     scene.send_request(StrongOperation::Run {
-        commands: (0..limits::PROGRAM_KEYS_MAX).map(acquire).collect(),
+        commands: (0..ProgramLimits::OLDEST.keys).map(acquire).collect(),
         watches: false,
     });
     scene.wait(3_000, 3_000);
