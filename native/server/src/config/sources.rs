@@ -172,7 +172,7 @@ pub fn from_file(path: &Path) -> Result<Options, SourceError> {
         // Each entry of a table or list becomes a separate flag, so an empty one sets nothing.
         let entries = match &value {
             Value::Table(table) => tags(table),
-            Value::Float(number) if flag == "trace-sample-ratio" => Ok(vec![number.to_string()]),
+            Value::Float(number) if !is_text(&flag, *number) => Ok(vec![number.to_string()]),
             Value::Array(items) => items.iter().map(flag_value).collect(),
             value => flag_value(value).map(|text| vec![text]),
         };
@@ -211,6 +211,14 @@ fn parse_all(flag: &str, values: &[String]) -> Result<Options, String> {
         let message = text.split("\n\nUsage:").next().unwrap_or_default().trim_start_matches("error: ");
         message.split_whitespace().collect::<Vec<_>>().join(" ")
     })
+}
+
+/// Returns true if a setting takes a fraction as text, so that a trailing zero would matter.
+fn is_text(flag: &str, number: f64) -> bool {
+    match [number.to_string(), format!("{number:?}0")].map(|text| parse_all(flag, &[text])) {
+        [Ok(short), Ok(padded)] => !short.differences(&padded).is_empty(),
+        _ => false,
+    }
 }
 
 /// Converts a TOML value to the text of a flag value.
