@@ -31,6 +31,8 @@ impl ClusterVersion {
     pub(crate) const VOTERS_BY_REGION: Self = Self(19);
     /// A member reports that its handler of a query has failed.
     pub(crate) const FAILED_QUERIES: Self = Self(19);
+    /// A Redis collection can be stored in pages.
+    pub const LARGE_COLLECTIONS: Self = Self(19);
     /// Programs have the limits of [`crate::transaction::ProgramLimits::NEWEST`].
     pub(crate) const LARGE_PROGRAMS: Self = Self(19);
     /// The highest version that this release supports.

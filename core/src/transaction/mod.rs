@@ -1,6 +1,7 @@
 //! Transactions on strong keys, and their outcomes. These are plain data types; `strong` executes them.
 
 mod evaluation;
+mod pages;
 mod program;
 mod request;
 
@@ -12,6 +13,7 @@ use serde::{Deserialize, Serialize};
 
 pub(crate) use self::evaluation::Effects;
 pub use self::evaluation::{Evaluated, Evaluation, Execution, Item, Snapshot, Write};
+pub use self::pages::{PagesId, ROOT_TYPE_PREFIX};
 pub use self::program::{KeyVersion, Program, ProgramLimits, Watched};
 pub use self::request::{
     Changed, KeyPage, KeyRange, ReadConsistency, ResponsePayload, StrongError, StrongQuery, StrongReply, StrongRequest,

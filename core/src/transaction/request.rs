@@ -7,6 +7,7 @@ use core::time::Duration;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
+use super::pages::RESERVED;
 use super::{Outcome, Program, Revision, Stored, StrongIdempotencyKey, StrongKey, Transaction, TransactionError};
 use crate::id::NodeId;
 
@@ -128,7 +129,7 @@ pub type Changed = (Revision, Vec<(StrongKey, Option<Stored>)>);
 pub struct KeyRange {
     /// The inclusive start. Empty bytes sort before all keys.
     pub from: Bytes,
-    /// The exclusive end. Unbounded if `None`.
+    /// The exclusive end. `None` includes all later keys that a client can name.
     pub to: Option<Bytes>,
 }
 
@@ -148,7 +149,12 @@ impl KeyRange {
 
     /// Returns `true` if the key is in the range.
     pub fn has(&self, key: &StrongKey) -> bool {
-        *key.as_bytes() >= self.from && self.to.as_ref().is_none_or(|to| key.as_bytes() < to)
+        *key.as_bytes() >= self.from && key.as_bytes() < self.end()
+    }
+
+    /// Returns the exclusive end.
+    pub(crate) fn end(&self) -> &[u8] {
+        self.to.as_deref().unwrap_or(RESERVED)
     }
 }
 

@@ -7,6 +7,7 @@
 
 mod batch;
 mod clock;
+mod collection;
 mod copy;
 mod crdt;
 mod diagnosis;
@@ -43,6 +44,7 @@ use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, PercentEncode, utf8_percent_e
 
 pub use self::batch::*;
 pub use self::clock::*;
+pub use self::collection::*;
 pub use self::copy::*;
 pub use self::crdt::*;
 pub use self::diagnosis::*;

@@ -215,10 +215,16 @@ impl Request {
         Self { method, ..Self::get(target) }
     }
 
+    /// Builds an idempotent request with a body that changes strong keys. `target` must end with `?` or `&`.
+    #[must_use]
+    pub fn upload(target: String, json: String) -> Self {
+        let content_type = Some(HeaderValue::from_static("application/json"));
+        Self { content_type, body: json.into(), ..Self::change_strong(Method::POST, target) }
+    }
+
     /// Builds a transaction on strong keys, with its session and sequence number.
     pub(crate) fn post(target: String, json: String, session: (HeaderValue, u64)) -> Self {
-        let content_type = Some(HeaderValue::from_static("application/json"));
-        Self { content_type, session: Some(session), body: json.into(), ..Self::change_strong(Method::POST, target) }
+        Self { session: Some(session), ..Self::upload(target, json) }
     }
 
     /// Builds the copy of a whole key, for [`crate::Client::execute_many`].

@@ -5,9 +5,9 @@
 use std::fmt;
 use std::io::Write as _;
 
-/// Most members of a collection. Each change rewrites all of them.
+/// Most members of a collection that is stored as one value. Each change rewrites all of them.
 pub const MEMBERS_MAX: usize = 1_000;
-/// Most bytes of the members of a collection, or of its fields and values.
+/// Most bytes of the members of such a collection, or of its fields and values.
 pub const BYTES_MAX: usize = 64 * 1_024;
 /// Most characters of a name that an error quotes.
 const QUOTED_CHARS_MAX: usize = 40;
@@ -35,6 +35,12 @@ impl Kind {
         Self::ALL.into_iter().find(|kind| kind.content_type() == content_type)
     }
 
+    /// Returns the type that `TYPE` gives this name.
+    #[must_use]
+    pub fn of_redis_name(name: &str) -> Option<Self> {
+        Self::ALL.into_iter().find(|kind| kind.redis_name() == name)
+    }
+
     /// Returns its content type.
     #[must_use]
     pub const fn content_type(self) -> &'static str {
@@ -43,6 +49,17 @@ impl Kind {
             Self::Set => "application/x-redis-set",
             Self::List => "application/x-redis-list",
             Self::SortedSet => "application/x-redis-zset",
+        }
+    }
+
+    /// Returns the name that `TYPE` gives it.
+    #[must_use]
+    pub const fn redis_name(self) -> &'static str {
+        match self {
+            Self::Hash => "hash",
+            Self::Set => "set",
+            Self::List => "list",
+            Self::SortedSet => "zset",
         }
     }
 
@@ -144,12 +161,29 @@ pub fn decode_score(text: &[u8]) -> Option<f64> {
     Some(str::from_utf8(text).ok()?.parse::<f64>().ok()? + 0.0).filter(|score| !score.is_nan())
 }
 
-/// Decodes a collection, and checks every invariant that the Redis commands rely on.
+/// Decodes a collection that is stored as one value, and checks every invariant that the Redis commands rely on.
 ///
 /// # Errors
 /// The first violation that was found.
 pub fn decode(kind: Kind, bytes: &[u8]) -> Result<Vec<Element<'_>>, Malformed> {
-    let mut items = parse_array(bytes)?;
+    decode_within(kind, bytes, MEMBERS_MAX, BYTES_MAX)
+}
+
+/// Like [`decode`], for a large collection or a part of one.
+///
+/// # Errors
+/// The first violation that was found.
+pub fn decode_any_size(kind: Kind, bytes: &[u8]) -> Result<Vec<Element<'_>>, Malformed> {
+    decode_within(kind, bytes, usize::MAX, usize::MAX)
+}
+
+fn decode_within(
+    kind: Kind,
+    bytes: &[u8],
+    members_max: usize,
+    bytes_max: usize,
+) -> Result<Vec<Element<'_>>, Malformed> {
+    let mut items = parse_array(bytes, members_max.saturating_mul(2))?;
     if kind == Kind::Set {
         items.sort_unstable();
         items.dedup();
@@ -159,7 +193,7 @@ pub fn decode(kind: Kind, bytes: &[u8]) -> Result<Vec<Element<'_>>, Malformed> {
     if elements.is_empty() {
         return Err(Malformed::Empty);
     }
-    if elements.len() > MEMBERS_MAX || size > BYTES_MAX {
+    if elements.len() > members_max || size > bytes_max {
         return Err(Malformed::TooLarge);
     }
     if matches!(kind, Kind::Hash | Kind::SortedSet) {
@@ -191,12 +225,18 @@ fn element<'a>(kind: Kind, items: &[&'a [u8]]) -> Result<Element<'a>, Malformed>
     }
 }
 
-fn parse_array(bytes: &[u8]) -> Result<Vec<&[u8]>, Malformed> {
+/// Returns the bulk strings of an array as they are encoded, so that arrays can be joined.
+#[must_use]
+pub fn without_header(array: &[u8]) -> &[u8] {
+    parse_length(array, b'*').map_or(array, |(_, items)| items)
+}
+
+fn parse_array(bytes: &[u8], count_max: usize) -> Result<Vec<&[u8]>, Malformed> {
     let (count, mut rest) = parse_length(bytes, b'*').ok_or(Malformed::NoArray)?;
-    if count > 2 * MEMBERS_MAX {
+    if count > count_max {
         return Err(Malformed::TooLarge);
     }
-    let mut items = Vec::with_capacity(count);
+    let mut items = Vec::with_capacity(count.min(2 * MEMBERS_MAX));
     for number in 1..=count {
         let (item, after) = parse_bulk(rest).ok_or(Malformed::BulkString(number))?;
         items.push(item);

@@ -11,8 +11,12 @@ const EXHAUSTED: Error = Error::fixed("ERR the request exceeds a limit");
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Excess {
     Work,
+    /// The pages of large collections exceed the limit on reads.
+    ReadBytes,
     WrittenBytes,
     ReplyBytes,
+    /// A page is missing or malformed.
+    Damaged,
     /// A transaction or script has met an error that Redis does not have.
     Rejected(Error),
 }
@@ -22,12 +26,12 @@ pub(crate) struct Budget {
     work_left: Cell<usize>,
     excess: OnceCell<Excess>,
     /// True within a transaction or a script.
-    pub(crate) is_atomic: bool,
+    pub(crate) is_atomic: Cell<bool>,
 }
 
 impl Budget {
     pub(crate) const fn new(work: usize) -> Self {
-        Self { work_left: Cell::new(work), excess: OnceCell::new(), is_atomic: false }
+        Self { work_left: Cell::new(work), excess: OnceCell::new(), is_atomic: Cell::new(false) }
     }
 
     pub(crate) fn charge(&self, work: usize) -> Result<(), Error> {
@@ -54,13 +58,13 @@ impl Budget {
     /// Marks an error as one that Redis does not have, and returns it. Applications do not expect a transaction or
     /// script to stop halfway because of such an error, so it discards them.
     pub(crate) fn reject(&self, error: Error) -> Error {
-        if self.is_atomic {
+        if self.is_atomic.get() {
             self.exceed(Excess::Rejected(error.clone()));
         }
         error
     }
 
-    pub(crate) fn finish(self) -> Result<(), Excess> {
-        self.excess.into_inner().map_or(Ok(()), Err)
+    pub(crate) fn excess(&self) -> Option<&Excess> {
+        self.excess.get()
     }
 }

@@ -15,6 +15,8 @@ const QUICK_COMMANDS_MAX: usize = 16;
 const QUICK_ARGUMENTS_MAX: usize = 128;
 /// Most bytes of these arguments.
 const QUICK_BYTES_MAX: usize = 64 * 1_024;
+/// Most pages of large collections that it reads.
+const QUICK_PAGES_MAX: usize = 16;
 
 /// The class of a batch, from the cheapest to the most expensive.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -32,7 +34,9 @@ impl Cost {
     #[must_use]
     pub fn of_program(program: &Program) -> Self {
         let is_encoded = |cost: &Self| program.code.last() == Some(&(*cost as u8));
-        [Self::Quick, Self::Plain].into_iter().find(is_encoded).unwrap_or(Self::Script)
+        let cost = [Self::Quick, Self::Plain].into_iter().find(is_encoded).unwrap_or(Self::Script);
+        let pages = program.keys.iter().rev().take_while(|key| key.is_reserved()).count();
+        if pages > QUICK_PAGES_MAX { cost.max(Self::Plain) } else { cost }
     }
 
     /// Returns the cost of commands, each with its name and arguments.

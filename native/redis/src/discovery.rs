@@ -9,6 +9,7 @@ use quorate_core::transaction::StrongKey;
 use serde::{Deserialize, Serialize};
 
 use crate::clock;
+use crate::collection::UsedPages;
 use crate::error::Error;
 use crate::limits::{DISCOVERY_ATTEMPTS_MAX, DISCOVERY_TIME_MAX};
 
@@ -43,6 +44,7 @@ pub(crate) struct Discovery {
     /// The index of the running step.
     pub(crate) step: usize,
     pub(crate) times_us: Vec<u64>,
+    pub(crate) pages: UsedPages,
 }
 
 impl Discovery {
@@ -80,9 +82,10 @@ impl Discovery {
         (scope.attempts, scope.spent) = (scope.attempts.saturating_add(1), scope.spent.saturating_add(time));
         if scope.attempts >= DISCOVERY_ATTEMPTS_MAX || scope.spent > DISCOVERY_TIME_MAX {
             return Err(Error::fixed(
-                "ERR the script keeps using further keys that it has not declared: pass them in KEYS",
+                "ERR the script keeps using further keys that it has not declared: pass them in KEYS. In large collections, it \
+                 must use fewer members that depend on each other",
             ));
         }
-        Ok((self.used.into_iter().collect(), scope))
+        Ok((self.used.into_iter().chain(self.pages.keys).collect(), scope))
     }
 }

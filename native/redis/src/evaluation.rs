@@ -4,11 +4,12 @@
 //! until one step is left, which gets the error. Steps that share a batch also keep a margin from each limit: one of
 //! them could otherwise pass only because of what another has deleted or decoded.
 
-use quorate_core::limits::{PROGRAM_BYTES_MAX, PROGRAM_RETURNED_BYTES_MAX};
-use quorate_core::transaction::{Execution, Snapshot, Watched};
+use quorate_core::limits::{PROGRAM_BYTES_MAX, PROGRAM_RETURNED_BYTES_MAX, TRANSACTION_READ_BYTES_MAX};
+use quorate_core::transaction::{Execution, Snapshot, StrongKey, Watched};
 
 use crate::batch::{Batch, Command, Step};
 use crate::budget::Excess;
+use crate::collection::{DAMAGED, PageReader};
 use crate::database::Database;
 use crate::discovery::Discovery;
 use crate::error::Error;
@@ -23,11 +24,31 @@ impl Batch {
     /// Otherwise [`Self::must_split`] is true of the result.
     #[must_use]
     pub fn run(&self, snapshot: &Snapshot) -> Execution {
-        self.run_with(snapshot, &[], &mut Discovery::default())
+        self.run_with(snapshot, &[], &[], &mut Discovery::default())
     }
 
-    pub(crate) fn run_with(&self, snapshot: &Snapshot, watched: &[Watched], discovery: &mut Discovery) -> Execution {
-        let (mut db, mut reply) = (Database::new(snapshot, self, discovery), Vec::new());
+    /// Makes one attempt, on a snapshot of `keys`. It notes in `discovery` what else it needs.
+    pub(crate) fn run_with(
+        &self,
+        snapshot: &Snapshot,
+        keys: &[StrongKey],
+        watched: &[Watched],
+        discovery: &mut Discovery,
+    ) -> Execution {
+        let budget = Database::budget_for(self);
+        let pages = PageReader::new(snapshot, keys, &budget);
+        let result = self.run_steps(Database::new(snapshot, self, &budget, &pages, discovery), snapshot, watched);
+        discovery.pages = pages.finish();
+        match result {
+            // It has acted on pages that looked empty, so its result must never be used.
+            _ if discovery.pages.is_incomplete => self.respond_with_error(&Excess::Damaged),
+            Ok(execution) => execution,
+            Err(excess) => self.reject(&excess),
+        }
+    }
+
+    fn run_steps(&self, mut db: Database<'_>, snapshot: &Snapshot, watched: &[Watched]) -> Result<Execution, Excess> {
+        let mut reply = Vec::new();
         for (index, step) in self.steps.iter().enumerate() {
             // The batch's clock does not advance, which a later step must not notice.
             let is_late = |started| clock::cpu_time().saturating_sub(started) > SHARED_SCRIPT_TIME_MAX;
@@ -38,7 +59,7 @@ impl Batch {
                 break;
             }
             db.discovery.step = index;
-            db.budget.is_atomic = matches!(step, Step::Exec { .. });
+            db.budget.is_atomic.set(matches!(step, Step::Exec { .. }));
             let has_changed = || snapshot.has_watched_change || watched.iter().any(|one| db.has_changed(&one.key));
             match step {
                 Step::Exec { is_watching: true, .. } if has_changed() => {
@@ -47,7 +68,7 @@ impl Batch {
                 step => run_step(&mut db, step, &mut reply),
             }
         }
-        db.into_writes().map_or_else(|excess| self.reject(&excess), |writes| Execution { writes, reply: reply.into() })
+        Ok(Execution { writes: db.into_writes()?, reply: reply.into() })
     }
 
     /// Returns the result of a batch that has exceeded a limit.
@@ -55,6 +76,10 @@ impl Batch {
         if self.is_shared() || *excess == Excess::ReplyBytes && self.steps.len() > 1 {
             return Execution { writes: Vec::new(), reply: vec![0; PROGRAM_RETURNED_BYTES_MAX + 1].into() };
         }
+        self.respond_with_error(excess)
+    }
+
+    fn respond_with_error(&self, excess: &Excess) -> Execution {
         let mut out = Vec::new();
         for step in &self.steps {
             match step {
@@ -72,6 +97,9 @@ fn error_of(excess: &Excess, is_transaction: bool) -> Error {
     let reason = match excess {
         Excess::Rejected(error) if is_transaction => return error.discarding_transaction(),
         Excess::Rejected(error) => return Error(format!("{}; the script's writes were discarded", error.0).into()),
+        Excess::Damaged if is_transaction => return DAMAGED.discarding_transaction(),
+        Excess::Damaged => return DAMAGED,
+        Excess::ReadBytes => format!("would read more than {TRANSACTION_READ_BYTES_MAX} bytes of large collections"),
         Excess::Work => "needs too much CPU time".to_owned(),
         Excess::WrittenBytes => format!("would write more than {PROGRAM_BYTES_MAX} bytes"),
         Excess::ReplyBytes => format!("would return more than {PROGRAM_RETURNED_BYTES_MAX} bytes"),
@@ -158,7 +186,7 @@ mod tests {
         let watched = vec![Watched { key: strong_key(0, b"a").unwrap(), at: Revision(1), version: None }];
         for (line, expected) in [("SET a 1", "+OK\r\n*-1\r\n"), ("SET b 1", "+OK\r\n*1\r\n:1\r\n")] {
             let batch = batch(vec![command(line), exec(vec![command("INCR a")])]);
-            assert_eq!(batch.run_with(&Snapshot::default(), &watched, &mut Discovery::default()).reply, expected);
+            assert_eq!(batch.run_with(&Snapshot::default(), &[], &watched, &mut Discovery::default()).reply, expected);
         }
     }
 }

@@ -12,6 +12,7 @@
 //! database          the keys as a batch sees them, with its changes
 //! clock             the wall clock, its offset from the group's clock, and CPU time
 //! object  key       how values and keys are stored
+//! collection/       hashes, sets, lists and sorted sets, and the pages of large ones
 //! crdt              how the sets and maps of eventual keys store bytes
 //! reply  number     responses and their RESP encoding; Redis's number formats
 //! glob              the patterns of `KEYS` and `MATCH`
@@ -21,6 +22,7 @@
 mod batch;
 mod budget;
 mod clock;
+pub mod collection;
 mod commands;
 mod cost;
 pub mod crdt;

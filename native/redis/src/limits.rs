@@ -4,10 +4,24 @@ use std::time::Duration;
 
 /// The number of databases.
 pub const DATABASES: u8 = quorate_core::limits::REDIS_DATABASES;
-/// Most members of a collection: a hash, set, list or sorted set. Each change rewrites all of them.
-pub const MEMBERS_MAX: usize = quorate_collection::MEMBERS_MAX;
-/// Most bytes of the members of a collection, or of its fields and values.
-pub const COLLECTION_BYTES_MAX: usize = quorate_collection::BYTES_MAX;
+/// Most members of a small collection: a hash, set, list or sorted set that is stored as one value.
+pub const SMALL_MEMBERS_MAX: usize = quorate_collection::MEMBERS_MAX;
+/// Most bytes of the members of a small collection, or of its fields and values.
+pub const SMALL_BYTES_MAX: usize = quorate_collection::BYTES_MAX;
+/// Most bytes of a large collection, with [`MEMBER_COST_BYTES`] for each member. A backup holds it in one line.
+pub const LARGE_BYTES_MAX: usize = 512 * 1_024 * 1_024;
+/// The most bytes that a RESP array adds to a member: two lengths and a score.
+pub const MEMBER_COST_BYTES: usize = 48;
+/// Most bytes of a member, or of a field with its value. A restore must fit its page into one transaction.
+pub const MEMBER_BYTES_MAX: usize = (1_024 + 32) * 1_024;
+/// The size at which a page is split. A change writes one page on each level of a tree.
+pub(crate) const PAGE_BYTES: usize = 4 * 1_024;
+/// The size of pages after which a scan, or a part of a collection over HTTP, takes no further page.
+pub(crate) const PART_BYTES: usize = 1_024 * 1_024;
+/// Most members in a part of a collection over HTTP.
+pub const PART_MEMBERS_MAX: usize = 100_000;
+/// Most bytes of pages that a program reads on behalf of those that wait behind it.
+pub(crate) const PAGES_AHEAD_BYTES_MAX: usize = 1_024 * 1_024;
 /// Most members that `SRANDMEMBER`, `HRANDFIELD` and `ZRANDMEMBER` return for a negative count, which allows repetitions.
 pub(crate) const RANDOM_MEMBERS_MAX: usize = 10_000;
 /// Most work of one batch, in units of about a nanosecond of CPU time. Commands estimate it from their input.

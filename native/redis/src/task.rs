@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use bytes::Bytes;
+use quorate_core::limits::PROGRAM_KEYS_MAX;
 use quorate_core::transaction::{Execution, Program, Snapshot, StrongKey, Watched};
 
 use crate::batch::{Batch, Command, Step};
@@ -10,12 +11,13 @@ use crate::budget::Excess;
 use crate::cost::Cost;
 use crate::discovery::{Discovery, Scope};
 use crate::key::strong_key;
+use crate::limits::PAGES_AHEAD_BYTES_MAX;
 use crate::{clock, table};
 
 /// Precedes the list of undeclared keys in a program's reply. No RESP response starts with it.
 const KEYS_MARKER: u8 = 0;
 
-/// A batch with its keys, which grow as its scripts discover them.
+/// A batch with its keys, which grow as its scripts discover them, and as it reads the pages of large collections.
 #[derive(Clone, Debug)]
 pub struct Task {
     /// The batch.
@@ -65,10 +67,23 @@ impl Task {
         }
     }
 
+    fn of_program(program: &Program) -> Option<Self> {
+        let (batch, rest) = postcard::take_from_bytes::<Batch>(&program.code).ok()?;
+        let scope = postcard::from_bytes(rest).ok();
+        Some(Self { batch, keys: program.keys.clone(), watched: program.watched.clone(), scope })
+    }
+
     /// Runs the batch. Returns `None` if it needs other keys: read [`Self::keys`] again, and repeat the call.
     pub fn run(&mut self, snapshot: &Snapshot) -> Option<Execution> {
         let Some(scope) = &self.scope else {
-            return Some(self.batch.run_with(snapshot, &self.watched, &mut Discovery::default()));
+            let mut discovery = Discovery::default();
+            let execution = self.batch.run_with(snapshot, &self.keys, &self.watched, &mut discovery);
+            if !discovery.pages.is_incomplete {
+                return Some(execution);
+            }
+            self.keys.retain(|key| !key.is_reserved());
+            self.keys.extend(discovery.pages.keys);
+            return None;
         };
         let started = clock::cpu_time();
         let (mut execution, mut discovery) = self.attempt(snapshot, Scope { times_us: Vec::new(), ..scope.clone() });
@@ -99,11 +114,32 @@ impl Task {
     fn attempt(&self, snapshot: &Snapshot, scope: Scope) -> (Execution, Discovery) {
         let used = self.declared_keys();
         let mut discovery = Discovery { scope: Some(scope), used, read: self.keys.clone(), ..Discovery::default() };
-        (self.batch.run_with(snapshot, &self.watched, &mut discovery), discovery)
+        (self.batch.run_with(snapshot, &self.keys, &self.watched, &mut discovery), discovery)
     }
 
     fn lacks_keys(&self, discovery: &Discovery) -> bool {
-        discovery.used.iter().any(|key| self.keys.binary_search(key).is_err())
+        discovery.pages.is_incomplete || discovery.used.iter().any(|key| self.keys.binary_search(key).is_err())
+    }
+
+    /// Adds the pages that other programs would use, as far as they cannot take it beyond a limit.
+    fn add_pages_of<'a>(&mut self, programs: impl IntoIterator<Item = &'a Program>, snapshot: &Snapshot) {
+        let pages_of = |task: &Self| task.attempt(snapshot, task.scope.clone().unwrap_or_default()).1.pages;
+        let mut programs = programs.into_iter().peekable();
+        if programs.peek().is_none() {
+            return;
+        }
+        let others = snapshot.items.iter().filter(|(key, _)| !key.is_reserved());
+        let mut bytes = pages_of(self).bytes + others.map(|(_, item)| item.value.bytes.len()).sum::<usize>();
+        for other in programs.filter_map(Self::of_program) {
+            let pages = pages_of(&other);
+            bytes += pages.bytes;
+            if bytes > PAGES_AHEAD_BYTES_MAX || self.keys.len() + pages.keys.len() > PROGRAM_KEYS_MAX {
+                break;
+            }
+            self.keys.extend(pages.keys);
+        }
+        self.keys.sort_unstable();
+        self.keys.dedup();
     }
 
     /// Splits a reply into the undeclared keys that were written, each with the index of its step, and the responses.
@@ -123,13 +159,21 @@ fn keys_of(Command { database, args }: &Command) -> impl Iterator<Item = StrongK
 
 /// Evaluates the program of a [`Task`] on the leader. Returns its result, or the program that must replace it because
 /// it needs other keys. Returns `None` if the code is not a batch.
-#[must_use]
-pub fn evaluate_or_replace(program: &Program, snapshot: &Snapshot) -> Option<Result<Execution, Program>> {
+///
+/// A replacement that needs pages also reads those that the programs in `later` need. They can then all run in one
+/// evaluation, instead of each costing a log entry of its own.
+pub fn evaluate_or_replace<'a>(
+    program: &Program,
+    snapshot: &Snapshot,
+    later: impl IntoIterator<Item = &'a Program>,
+) -> Option<Result<Execution, Program>> {
     clock::observe(snapshot);
-    let (batch, rest) = postcard::take_from_bytes::<Batch>(&program.code).ok()?;
-    let Ok(scope) = postcard::from_bytes(rest) else {
-        return Some(Ok(batch.run_with(snapshot, &program.watched, &mut Discovery::default())));
-    };
-    let mut task = Task { batch, keys: program.keys.clone(), watched: program.watched.clone(), scope: Some(scope) };
-    Some(task.run(snapshot).ok_or_else(|| task.to_program()))
+    let mut task = Task::of_program(program)?;
+    if let Some(execution) = task.run(snapshot) {
+        return Some(Ok(execution));
+    }
+    if task.keys.last().is_some_and(StrongKey::is_reserved) {
+        task.add_pages_of(later, snapshot);
+    }
+    Some(Err(task.to_program()))
 }

@@ -14,6 +14,7 @@ use super::Requests;
 use super::key_queues::{Access, Holder, KeyQueues};
 use super::read_set::{KEY_COST_BYTES, ReadSet, Unread};
 use super::request::{RequestNumber, State};
+use crate::cluster_version::ClusterVersion;
 use crate::limits;
 use crate::planted::{Planted, planted};
 use crate::raft::{Index, Term};
@@ -240,7 +241,8 @@ impl Requests {
         }
         let ReadSet { versions, items, bytes } = read;
         if !members.is_empty() {
-            let snapshot = Snapshot { clock_ms, wall: context.wall, items, has_watched_change: false };
+            let allows_pages = context.cluster_version() >= ClusterVersion::LARGE_COLLECTIONS;
+            let snapshot = Snapshot { clock_ms, wall: context.wall, items, has_watched_change: false, allows_pages };
             let evaluation = Evaluation { id, snapshot, programs, limits: context.program_limits() };
             context.effects.push(Output::Evaluate(Box::new(evaluation)));
             let batch = Batch { members, versions, value_bytes: bytes };

@@ -43,7 +43,7 @@ impl StateMachine {
         at: Revision,
         limit: PageLimit,
     ) -> Result<KeyPage, StorageError> {
-        let to = range.to.as_ref().map_or_else(|| self.generation.end(Table::Now), |to| self.row_of_now(to));
+        let to = self.row_of_now(range.end());
         if at >= self.state.revision {
             let page = storage.scan(Space::Strong, &self.row_of_now(&range.from), Some(&to), limit)?;
             let read = |(key, row): &(Bytes, Bytes)| Ok((key_of(key)?, decode(row)?));
@@ -108,8 +108,7 @@ impl StateMachine {
         range: &KeyRange,
         bytes: &mut usize,
     ) -> Result<Option<StrongKey>, StorageError> {
-        let end =
-            range.to.as_ref().map_or_else(|| self.generation.end(Table::Past), |to| self.generation.first_past(to));
+        let end = self.generation.first_past(range.end());
         let row = first_row(storage, &self.generation.first_past(from), &end, bytes)?;
         Ok(row.and_then(|row| read_past(&row)).map(|(key, _)| key))
     }
@@ -124,8 +123,7 @@ impl StateMachine {
         past: Option<&StrongKey>,
         bytes: &mut usize,
     ) -> Result<Option<StrongKey>, StorageError> {
-        let end = past.map(StrongKey::as_bytes).or(range.to.as_ref());
-        let end = end.map_or_else(|| self.generation.end(Table::Now), |end| self.row_of_now(end));
+        let end = self.row_of_now(past.map_or_else(|| range.end(), |past| past.as_bytes()));
         let now = first_row(storage, &self.row_of_now(from), &end, bytes)?;
         Ok(now.as_ref().map(key_of).transpose()?.or_else(|| past.cloned()))
     }

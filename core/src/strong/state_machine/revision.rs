@@ -1,5 +1,6 @@
-//! Writes one revision: the changed keys, their history, and their rows in the expiry index.
+//! Writes one revision: the changed keys, their history, their rows in the expiry index, and the garbage that they leave.
 
+use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
 
 use bytes::Bytes;
@@ -9,7 +10,8 @@ use super::state::{ChangesRow, StateMachine};
 use super::write_buffer::{Before, WriteBuffer};
 use crate::sorted::SortedMap;
 use crate::storage::Storage;
-use crate::transaction::{Stored, StrongKey};
+use crate::transaction::{PagesId, Stored, StrongKey};
+use crate::value::Value;
 
 /// A key that a revision writes.
 pub(super) struct Touched {
@@ -24,14 +26,36 @@ impl Touched {
     }
 }
 
+/// Returns the ids whose pages a revision leaves without a root. A renamed root keeps its pages. A root that was created
+/// and deleted within one entry shows only in the pages that it has written.
+fn orphaned_pages(touched: &SortedMap<StrongKey, Touched>) -> BTreeSet<PagesId> {
+    let id_of = |stored: &Option<Stored>| PagesId::of_root(&stored.as_ref()?.value);
+    let mut orphaned = BTreeSet::new();
+    for (key, Touched { before, after, .. }) in touched.iter() {
+        if let Before::Known(before) = before {
+            orphaned.extend(id_of(before));
+        }
+        orphaned.extend(PagesId::of_page(key).filter(|_| after.is_some()));
+    }
+    if !orphaned.is_empty() {
+        touched.values().filter_map(|touched| id_of(&touched.after)).for_each(|id| _ = orphaned.remove(&id));
+    }
+    orphaned
+}
+
 impl StateMachine {
     /// Writes keys, as one revision if any of them has changed.
     pub(super) fn write<S: Storage>(
         &mut self,
         buffer: &mut WriteBuffer<'_, S>,
-        touched: SortedMap<StrongKey, Touched>,
+        mut touched: SortedMap<StrongKey, Touched>,
     ) {
         let (generation, revision) = (self.generation, self.state.revision.next());
+        for id in orphaned_pages(&touched) {
+            let value = Value::json("");
+            let after = Some(Stored { revision, created: revision, deadline_ms: None, value });
+            touched.insert(id.garbage(0), Touched { before: Before::Known(None), after, has_changed: true });
+        }
         let (mut keys, mut history_bytes) = (Vec::new(), 0);
         for (key, Touched { before, after, has_changed }) in touched {
             let before = match before {

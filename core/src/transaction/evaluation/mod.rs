@@ -39,6 +39,8 @@ pub struct Snapshot {
     pub items: BTreeMap<StrongKey, Item>,
     /// True if a key of [`Program::watched`] has been modified, or has expired, since it was read.
     pub has_watched_change: bool,
+    /// True if a program may store a value in [pages](super::PagesId), which all nodes then support.
+    pub allows_pages: bool,
 }
 
 /// A change that a program makes to a key. An expiry time that has passed deletes the key.
@@ -55,7 +57,7 @@ pub enum Write {
 /// The result of one program.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Execution {
-    /// Its changes, in order. They may concern only [`Program::keys`].
+    /// Its changes, in order. They may concern only [`Program::keys`], and the pages of roots among them.
     pub writes: Vec<(StrongKey, Write)>,
     /// The response for the client.
     pub reply: Bytes,
@@ -162,7 +164,7 @@ impl Effects {
     /// Checks that an execution keeps to its keys, and fits into the same log entry.
     fn check(&self, program: &Program, execution: &Execution, limits: ProgramLimits) -> Result<(), TransactionError> {
         let declared: BTreeSet<&StrongKey> = program.keys.iter().collect();
-        if let Some((key, _)) = execution.writes.iter().find(|(key, _)| !declared.contains(key)) {
+        if let Some((key, _)) = execution.writes.iter().find(|(key, _)| !key.is_reserved() && !declared.contains(key)) {
             return Err(TransactionError::UndeclaredKey(key.clone()));
         }
         if self.reply_bytes + execution.reply.len() > limits.returned_bytes {

@@ -1,10 +1,12 @@
 //! What the commands on hashes, sets, lists and sorted sets share: counts, index ranges, random choice and scans.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::ops::Range;
 
 use bytes::Bytes;
+use quorate_collection::Kind;
 
+use crate::collection::{Collection, Member};
 use crate::database::Database;
 use crate::error::Error;
 use crate::glob;
@@ -14,6 +16,8 @@ use crate::reply::Reply;
 
 /// The work of choosing a member at random.
 const CHOICE_WORK: usize = 100;
+/// The `COUNT` of a scan without one.
+const SCAN_COUNT: usize = 10;
 /// The work of one step of matching a pattern.
 const PATTERN_STEP_WORK: usize = 5;
 
@@ -27,9 +31,9 @@ pub(super) fn is(arg: &[u8], keyword: &str) -> bool {
     arg.eq_ignore_ascii_case(keyword.as_bytes())
 }
 
-/// Returns byte strings as the elements of a response.
-pub(super) fn bulks<'a>(items: impl IntoIterator<Item = &'a Bytes>) -> Vec<Reply> {
-    items.into_iter().cloned().map(Reply::Bulk).collect()
+/// Returns the names of members as the elements of a response.
+pub(super) fn names(members: Vec<Member>) -> Vec<Reply> {
+    members.into_iter().map(|member| Reply::Bulk(member.name)).collect()
 }
 
 /// Returns the absolute value of a client's number.
@@ -89,38 +93,44 @@ pub(super) fn index_range(start: i64, stop: i64, len: usize) -> Range<usize> {
     start.min(end).min(len)..end.min(len)
 }
 
-/// Returns the value of each name. It reads `pairs` once, however many names there are.
-pub(super) fn look_up<'a, 'b, T>(
-    pairs: Option<&'a Vec<(Bytes, T)>>,
-    names: impl IntoIterator<Item = &'b Bytes>,
-) -> BTreeMap<&'b [u8], Option<&'a T>> {
-    let mut found: BTreeMap<_, _> = names.into_iter().map(|name| (&name[..], None)).collect();
-    for (name, value) in pairs.into_iter().flatten() {
-        if let Some(slot) = found.get_mut(&name[..]) {
-            *slot = Some(value);
-        }
+/// Runs `HDEL`, `SREM` or `ZREM`.
+pub(super) fn remove_members(db: &mut Database<'_>, args: &[Bytes], kind: Kind) -> Result<Reply, Error> {
+    let mut collection = db.collection(&args[1], kind)?;
+    let removed = args[2..].iter().filter(|name| collection.remove(name)).count();
+    if removed > 0 {
+        db.put_collection(&args[1], collection)?;
     }
-    found
+    Ok(Reply::count(removed))
 }
 
-/// Returns the value of one name.
-pub(super) fn value_of<'a, T>(pairs: Option<&'a Vec<(Bytes, T)>>, name: &[u8]) -> Option<&'a T> {
-    pairs?.iter().find(|(other, _)| other == name).map(|(_, value)| value)
-}
-
-/// Removes the pairs with these names, and returns their number.
-pub(super) fn remove_names<T>(pairs: &mut Vec<(Bytes, T)>, names: &[Bytes]) -> usize {
-    let (names, before) = (names.iter().collect::<BTreeSet<_>>(), pairs.len());
-    pairs.retain(|(name, _)| !names.contains(name));
-    before - pairs.len()
-}
-
-/// Returns `count` distinct items, or all if there are no more.
-pub(super) fn choose_distinct<T>(db: &mut Database<'_>, mut items: Vec<T>, count: usize) -> Vec<T> {
-    if count >= items.len() {
-        return items;
+/// Returns all members. A set of integers is in numeric order: Redis promises none, but applications rely on this one.
+pub(super) fn listed(collection: &Collection<'_>) -> Vec<Member> {
+    let mut members = collection.all();
+    if collection.kind() == Kind::Set && members.iter().all(|member| integer(&member.name).is_ok()) {
+        members.sort_by_cached_key(|member| integer(&member.name).ok());
     }
-    (0..count).map(|_| items.swap_remove(db.random_below(items.len()))).collect()
+    members
+}
+
+/// Returns `count` distinct members, or all if there are no more.
+pub(super) fn choose_distinct(
+    db: &mut Database<'_>,
+    collection: &Collection<'_>,
+    count: usize,
+) -> Result<Vec<Member>, Error> {
+    if count >= collection.len() {
+        return Ok(listed(collection));
+    }
+    db.charge(count * CHOICE_WORK)?;
+    // A Fisher-Yates shuffle that stores only the ranks which it has swapped.
+    let mut swapped = BTreeMap::new();
+    let mut chosen = Vec::new();
+    for last in (collection.len() - count..collection.len()).rev() {
+        let place = db.random_below(last + 1);
+        let replacement = swapped.get(&last).copied().unwrap_or(last);
+        chosen.extend(collection.at(swapped.insert(place, replacement).unwrap_or(place)));
+    }
+    Ok(chosen)
 }
 
 /// The arguments of `SRANDMEMBER`, `HRANDFIELD` and `ZRANDMEMBER`.
@@ -149,92 +159,97 @@ impl RandomChoice {
         }
     }
 
-    /// Chooses among members with their values.
-    pub(super) fn reply<T: Clone>(
+    /// Chooses among the members of a collection. `value` is what the option adds to each.
+    pub(super) fn reply(
         &self,
         db: &mut Database<'_>,
-        pairs: Vec<(Bytes, T)>,
-        value: fn(T) -> Reply,
+        collection: &Collection<'_>,
+        value: fn(&Member) -> Reply,
     ) -> Result<Reply, Error> {
         let count = magnitude(self.count.unwrap_or(1));
-        let chosen = if self.count.is_none_or(|count| count >= 0) || pairs.is_empty() {
-            choose_distinct(db, pairs, count)
+        let mut chosen = if self.count.is_none_or(|count| count >= 0) || collection.is_empty() {
+            choose_distinct(db, collection, count)?
         } else if count <= RANDOM_MEMBERS_MAX {
             db.charge(count * CHOICE_WORK)?;
-            (0..count).map(|_| pairs[db.random_below(pairs.len())].clone()).collect()
+            (0..count).filter_map(|_| collection.at(db.random_below(collection.len()))).collect()
         } else {
             return Err(db.budget.reject(Error::new(format_args!(
                 "value is out of range: a negative count may ask for at most {RANDOM_MEMBERS_MAX} members"
             ))));
         };
-        let mut chosen = chosen.into_iter();
         Ok(match self.count {
-            None => chosen.next().map(|(member, _)| member).into(),
+            None => chosen.pop().map(|member| member.name).into(),
             Some(_) if self.with_values => {
-                Reply::Pairs(chosen.map(|(member, other)| (Reply::Bulk(member), value(other))).collect())
+                Reply::Pairs(chosen.iter().map(|member| (Reply::Bulk(member.name.clone()), value(member))).collect())
             }
-            Some(_) => Reply::Array(chosen.map(|(member, _)| Reply::Bulk(member)).collect()),
+            Some(_) => Reply::Array(names(chosen)),
         })
     }
 }
 
-/// The members of a collection, each with its value unless it is a set. Empty if the key does not exist.
-pub(super) type Scanned = Vec<(Bytes, Option<Bytes>)>;
-
-/// Runs `HSCAN`, `SSCAN` or `ZSCAN`. As for Redis's small collections, the first page holds everything.
+/// Runs `HSCAN`, `SSCAN` or `ZSCAN`. As in Redis, the first page of a small collection holds everything. `value` is what
+/// follows the name of a member.
 pub(super) fn scan(
     db: &mut Database<'_>,
     args: &[Bytes],
-    read: impl FnOnce(&mut Database<'_>) -> Result<Scanned, Error>,
+    kind: Kind,
+    value: fn(&Member) -> Option<Bytes>,
 ) -> Result<Reply, Error> {
-    if !is_cursor(&args[2]) {
-        return Err(Error::fixed("ERR invalid cursor"));
-    }
-    let (mut members, mut pattern) = (read(db)?, None);
+    let cursor = parse_cursor(&args[2]).ok_or(Error::fixed("ERR invalid cursor"))?;
+    let collection = db.collection(&args[1], kind)?;
+    let mut count = SCAN_COUNT;
+    let mut pattern = None;
     // Redis ignores the options if the key does not exist.
-    for option in args[3..].chunks(2).filter(|_| !members.is_empty()) {
+    for option in args[3..].chunks(2).filter(|_| !collection.is_empty()) {
         match option {
-            [name, count] if is(name, "count") && integer(count)? > 0 => {}
+            [name, given] if is(name, "count") && integer(given)? > 0 => count = magnitude(integer(given)?),
             [name, glob] if is(name, "match") => pattern = Some(glob).filter(|glob| *glob != "*"),
             _ => return Err(Error::SYNTAX),
         }
     }
+    let (next, mut members) =
+        if collection.is_paged() { collection.scan(cursor, count) } else { (0, listed(&collection)) };
     if let Some(pattern) = pattern {
         let steps_max = db.work_left() / PATTERN_STEP_WORK;
         let (mut steps, mut is_complete) = (steps_max, true);
-        members.retain(|(member, _)| {
-            let matches = glob::matches_within(pattern, member, &mut steps);
+        members.retain(|member| {
+            let matches = glob::matches_within(pattern, &member.name, &mut steps);
             is_complete &= matches.is_some();
             matches == Some(true)
         });
         db.charge(if is_complete { (steps_max - steps) * PATTERN_STEP_WORK } else { usize::MAX })?;
     }
-    let page = bulks(members.iter().flat_map(|(member, value)| std::iter::once(member).chain(value)));
-    Ok(Reply::Array(vec![Reply::text("0"), Reply::Array(page)]))
+    let page = members.iter().flat_map(|member| std::iter::once(member.name.clone()).chain(value(member)));
+    Ok(Reply::Array(vec![Reply::text(next.to_string()), Reply::Array(page.map(Reply::Bulk).collect())]))
 }
 
-/// Returns whether C's `strtoul` accepts all of an argument.
-fn is_cursor(arg: &[u8]) -> bool {
-    let digits = if let [b'+' | b'-', digits @ ..] = arg { digits } else { arg };
-    let is_number = |digits: &str| !digits.starts_with('+') && digits.parse::<u64>().is_ok();
-    arg.is_empty() || str::from_utf8(digits).is_ok_and(is_number)
+/// Parses what C's `strtoul` accepts, and ignores its sign.
+fn parse_cursor(arg: &[u8]) -> Option<u64> {
+    match arg {
+        [] => Some(0),
+        [b'+' | b'-', b'+', ..] => None,
+        [b'+' | b'-', digits @ ..] | digits => str::from_utf8(digits).ok()?.parse().ok(),
+    }
 }
 
 #[cfg(test)]
 mod tests {
+    use std::collections::BTreeSet;
+
     use proptest::prelude::*;
     use quorate_core::transaction::Snapshot;
 
     use super::*;
     use crate::batch::Batch;
-    use crate::limits::{COLLECTION_BYTES_MAX, MEMBERS_MAX};
+    use crate::limits::{SMALL_BYTES_MAX, SMALL_MEMBERS_MAX};
     use crate::transcript::{batch, check, command};
 
     const TOO_LARGE: &str = "-ERR a collection holds at most 1000 members and 65536 bytes";
 
     #[test]
-    fn a_command_that_exceeds_the_member_limit_changes_nothing() {
-        let members = |step: usize| (0..MEMBERS_MAX * step).map(|at| format!(" {}", at / step)).collect::<String>();
+    fn without_pages_a_command_that_exceeds_the_member_limit_changes_nothing() {
+        let members =
+            |step: usize| (0..SMALL_MEMBERS_MAX * step).map(|at| format!(" {}", at / step)).collect::<String>();
         check(&[
             (&format!("HSET hash{}", members(2)), ":1000"),
             ("HSET hash 0 changed new 1", TOO_LARGE),
@@ -258,8 +273,8 @@ mod tests {
     }
 
     #[test]
-    fn a_command_that_exceeds_the_byte_limit_changes_nothing() {
-        let large = "x".repeat(COLLECTION_BYTES_MAX - 1);
+    fn without_pages_a_command_that_exceeds_the_byte_limit_changes_nothing() {
+        let large = "x".repeat(SMALL_BYTES_MAX - 1);
         check(&[
             (&format!("HSET hash ab {large}"), TOO_LARGE),
             (&format!("HSET hash a {large}"), ":1"),

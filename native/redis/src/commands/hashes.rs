@@ -1,79 +1,70 @@
 //! The commands on hashes.
 
-use std::collections::BTreeMap;
-
 use bytes::Bytes;
+use quorate_collection::Kind;
 
 use super::changes;
-use super::collection::{RandomChoice, bulks, look_up, pairs, remove_names, scan, value_of};
+use super::collection::{RandomChoice, names, pairs, remove_members, scan};
 use super::expiry::UNDER_LWW;
-use crate::database::{Database, Expiry};
+use crate::collection::Member;
+use crate::database::Database;
 use crate::error::Error;
 use crate::number::{LongDouble, integer};
-use crate::object::Object;
 use crate::reply::Reply;
 use crate::spec::{Eventual, Spec};
 
 pub(super) const COMMANDS: &[Spec] = &[
-    Spec::writes("hdel", -3, hdel).merges(changes::hdel),
+    Spec::writes("hdel", -3, |db, args| remove_members(db, args, Kind::Hash)).merges(changes::hdel),
     Spec::reads("hexists", 3, |db, args| Ok(Reply::count(field(db, args)?.is_some().into()))).eventual(Eventual::Yes),
     Spec::reads("hget", 3, |db, args| Ok(field(db, args)?.into())).eventual(Eventual::Yes),
     Spec::reads("hgetall", 2, hgetall).eventual(Eventual::Yes),
     Spec::writes("hincrby", 4, hincrby),
     Spec::writes("hincrbyfloat", 4, hincrbyfloat),
-    Spec::reads("hkeys", 2, |db, args| Ok(Reply::Array(bulks(fields(db, args)?.map(|(field, _)| field)))))
+    Spec::reads("hkeys", 2, |db, args| Ok(Reply::Array(names(fields(db, args)?)))).eventual(Eventual::Yes),
+    Spec::reads("hlen", 2, |db, args| Ok(Reply::count(db.collection(&args[1], Kind::Hash)?.len())))
         .eventual(Eventual::Yes),
-    Spec::reads("hlen", 2, |db, args| Ok(Reply::count(fields(db, args)?.len()))).eventual(Eventual::Yes),
     Spec::reads("hmget", -3, hmget).eventual(Eventual::Yes),
     Spec::writes("hmset", -4, |db, args| set_fields(db, &args[1], pairs("hmset", args)?).map(|_| Reply::OK))
         .merges(changes::hset),
     Spec::reads("hrandfield", -2, hrandfield).eventual(Eventual::Yes),
-    Spec::reads("hscan", -3, hscan).eventual(Eventual::Yes),
+    Spec::reads("hscan", -3, |db, args| scan(db, args, Kind::Hash, |field| Some(field.value.clone())))
+        .eventual(Eventual::Yes),
     Spec::writes("hset", -4, |db, args| set_fields(db, &args[1], pairs("hset", args)?).map(Reply::count))
         .merges(changes::hset),
     Spec::writes("hsetnx", 4, hsetnx).merges(changes::hset).eventual(UNDER_LWW),
     Spec::reads("hstrlen", 3, |db, args| Ok(Reply::count(field(db, args)?.map_or(0, |value| value.len()))))
         .eventual(Eventual::Yes),
-    Spec::reads("hvals", 2, |db, args| Ok(Reply::Array(bulks(fields(db, args)?.map(|(_, value)| value)))))
+    Spec::reads("hvals", 2, |db, args| Ok(Reply::Array(fields(db, args)?.iter().map(value).collect())))
         .eventual(Eventual::Yes),
 ];
 
 /// Returns the value of the field that follows the key.
 fn field(db: &mut Database<'_>, args: &[Bytes]) -> Result<Option<Bytes>, Error> {
-    Ok(value_of(db.hash(&args[1])?, &args[2]).cloned())
+    Ok(db.collection(&args[1], Kind::Hash)?.get(&args[2]).map(|field| field.value.clone()))
 }
 
-fn fields<'a>(db: &'a mut Database<'_>, args: &[Bytes]) -> Result<std::slice::Iter<'a, (Bytes, Bytes)>, Error> {
-    Ok(db.hash(&args[1])?.map(|hash| hash.iter()).unwrap_or_default())
+fn fields(db: &mut Database<'_>, args: &[Bytes]) -> Result<Vec<Member>, Error> {
+    Ok(db.collection(&args[1], Kind::Hash)?.all())
+}
+
+fn value(field: &Member) -> Reply {
+    Reply::Bulk(field.value.clone())
 }
 
 /// Sets fields to values, and returns the number of new fields.
 fn set_fields(db: &mut Database<'_>, key: &[u8], pairs: &[[Bytes; 2]]) -> Result<usize, Error> {
-    let mut hash = db.hash(key)?.cloned().unwrap_or_default();
-    let mut values: BTreeMap<_, _> = pairs.iter().map(|[field, value]| (&field[..], value)).collect();
-    for (field, value) in &mut hash {
-        if let Some(new) = values.remove(&field[..]) {
-            *value = new.clone();
-        }
+    let mut hash = db.collection(key, Kind::Hash)?;
+    let mut added = 0;
+    for [name, value] in pairs.iter().cloned() {
+        added += usize::from(hash.insert(Member { name, value, score: 0.0 }));
     }
-    let added = values.len();
-    hash.extend(pairs.iter().filter_map(|[field, _]| Some((field.clone(), values.remove(&field[..])?.clone()))));
-    db.put(key, Object::Hash(hash), Expiry::Keep)?;
+    db.put_collection(key, hash)?;
     Ok(added)
 }
 
 fn hsetnx(db: &mut Database<'_>, args: &[Bytes]) -> Result<Reply, Error> {
     let added = if field(db, args)?.is_some() { 0 } else { set_fields(db, &args[1], pairs("hsetnx", args)?)? };
     Ok(Reply::count(added))
-}
-
-fn hdel(db: &mut Database<'_>, args: &[Bytes]) -> Result<Reply, Error> {
-    let mut hash = db.hash(&args[1])?.cloned().unwrap_or_default();
-    let removed = remove_names(&mut hash, &args[2..]);
-    if removed > 0 {
-        db.put(&args[1], Object::Hash(hash), Expiry::Keep)?;
-    }
-    Ok(Reply::count(removed))
 }
 
 fn hincrby(db: &mut Database<'_>, args: &[Bytes]) -> Result<Reply, Error> {
@@ -97,20 +88,17 @@ fn hincrbyfloat(db: &mut Database<'_>, args: &[Bytes]) -> Result<Reply, Error> {
 }
 
 fn hgetall(db: &mut Database<'_>, args: &[Bytes]) -> Result<Reply, Error> {
-    Ok(Reply::Map(fields(db, args)?.cloned().map(|(field, value)| (Reply::Bulk(field), Reply::Bulk(value))).collect()))
+    let pair = |field: Member| (Reply::Bulk(field.name), Reply::Bulk(field.value));
+    Ok(Reply::Map(fields(db, args)?.into_iter().map(pair).collect()))
 }
 
 fn hmget(db: &mut Database<'_>, args: &[Bytes]) -> Result<Reply, Error> {
-    let values = look_up(db.hash(&args[1])?, &args[2..]);
-    Ok(Reply::Array(args[2..].iter().map(|field| values[&field[..]].cloned().into()).collect()))
+    let hash = db.collection(&args[1], Kind::Hash)?;
+    Ok(Reply::Array(args[2..].iter().map(|name| hash.get(name).map_or(Reply::Nil, value)).collect()))
 }
 
 fn hrandfield(db: &mut Database<'_>, args: &[Bytes]) -> Result<Reply, Error> {
     let choice = RandomChoice::parse(args, "withvalues")?;
-    let hash = fields(db, args)?.cloned().collect();
-    choice.reply(db, hash, Reply::Bulk)
-}
-
-fn hscan(db: &mut Database<'_>, args: &[Bytes]) -> Result<Reply, Error> {
-    scan(db, args, |db| Ok(fields(db, args)?.cloned().map(|(field, value)| (field, Some(value))).collect()))
+    let hash = db.collection(&args[1], Kind::Hash)?;
+    choice.reply(db, &hash, value)
 }

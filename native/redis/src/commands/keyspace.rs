@@ -57,7 +57,7 @@ fn type_of(db: &mut Database<'_>, args: &[Bytes]) -> Result<Reply, Error> {
     Ok(Reply::Status(db.type_of(&args[1])?.unwrap_or("none").into()))
 }
 
-/// Returns the bytes of a key and its stored value. They are exact, so `SAMPLES` has no effect.
+/// Returns the bytes of a key and its stored value. They are counted, so `SAMPLES` has no effect.
 fn memory_usage(db: &mut Database<'_>, args: &[Bytes]) -> Result<Reply, Error> {
     if !args[1].eq_ignore_ascii_case(b"usage") {
         let given = String::from_utf8_lossy(&args[1]);
@@ -127,13 +127,12 @@ fn copy(db: &mut Database<'_>, args: &[Bytes]) -> Result<Reply, Error> {
     if database == db.selected && source == destination {
         return Err(SAME_KEY);
     }
-    let Some(entry) = db.entry(source)? else { return Ok(Reply::Integer(0)) };
-    db.in_database(database, |db| {
-        if db.exists(destination)? && !may_replace {
-            return Ok(Reply::Integer(0));
-        }
-        db.put_entry(destination, entry).map(|()| Reply::Integer(1))
-    })
+    if !may_replace && db.in_database(database, |db| db.exists(destination))? {
+        return Ok(Reply::Integer(0));
+    }
+    let Some(entry) = db.copy_of_entry(source)? else { return Ok(Reply::Integer(0)) };
+    db.in_database(database, |db| db.put_entry(destination, entry))?;
+    Ok(Reply::Integer(1))
 }
 
 #[cfg(test)]

@@ -1,19 +1,22 @@
 //! The commands on lists. None of them blocks.
 
-use bytes::Bytes;
+use std::ops::Range;
 
-use super::collection::{bulks, index_range, is, limit, magnitude, multi_pop, pop_count};
-use crate::database::{Database, Expiry};
+use bytes::Bytes;
+use quorate_collection::Kind;
+
+use super::collection::{index_range, is, limit, magnitude, multi_pop, names, pop_count};
+use crate::collection::Collection;
+use crate::database::Database;
 use crate::error::Error;
 use crate::number::integer;
-use crate::object::{List, Object};
 use crate::reply::Reply;
 use crate::spec::{Keys, Spec};
 
 pub(super) const COMMANDS: &[Spec] = &[
     Spec::reads("lindex", 3, lindex),
     Spec::writes("linsert", 5, linsert),
-    Spec::reads("llen", 2, |db, args| Ok(Reply::count(db.list(&args[1])?.map_or(0, List::len)))),
+    Spec::reads("llen", 2, |db, args| Ok(Reply::count(db.collection(&args[1], Kind::List)?.len()))),
     Spec::writes("lmove", 5, |db, args| lmove(db, args, End::parse(&args[3])?, End::parse(&args[4])?)).keys(Keys::TWO),
     Spec::writes("lmpop", -4, lmpop).keys(Keys::Counted(1)),
     Spec::writes("lpop", -2, |db, args| pop(db, args, "lpop", End::Left)),
@@ -30,6 +33,9 @@ pub(super) const COMMANDS: &[Spec] = &[
     Spec::writes("rpushx", -3, |db, args| push_if_exists(db, args, End::Right)),
 ];
 
+/// The elements that a search reads at first, and at most, before it decides whether it needs more.
+const SEARCH_WINDOW: Range<usize> = 64..16_384;
+
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum End {
     Left,
@@ -41,24 +47,46 @@ impl End {
         is(arg, "left").then_some(Self::Left).or_else(|| is(arg, "right").then_some(Self::Right)).ok_or(Error::SYNTAX)
     }
 
-    fn push(self, list: &mut List, element: Bytes) {
-        if self == Self::Left { list.push_front(element) } else { list.push_back(element) }
+    fn push(self, list: &mut Collection<'_>, element: Bytes) {
+        list.insert_at(if self == Self::Left { 0 } else { list.len() }, element);
     }
 
-    fn pop(self, list: &mut List) -> Option<Bytes> {
-        if self == Self::Left { list.pop_front() } else { list.pop_back() }
+    /// Returns the positions of the elements that are these numbers of steps from this end.
+    const fn positions(self, list: &Collection<'_>, steps: Range<usize>) -> Range<usize> {
+        match self {
+            Self::Left => steps,
+            Self::Right => list.len() - steps.end..list.len() - steps.start,
+        }
+    }
+
+    /// Returns the elements that are these numbers of steps from this end, nearest first.
+    fn read(self, list: &Collection<'_>, steps: Range<usize>) -> Vec<Bytes> {
+        let elements = list.range(self.positions(list, steps)).into_iter().map(|element| element.name);
+        if self == Self::Left { elements.collect() } else { elements.rev().collect() }
+    }
+
+    fn pop(self, list: &mut Collection<'_>, count: usize) -> Vec<Bytes> {
+        let steps = 0..count.min(list.len());
+        let popped = self.read(list, steps.clone());
+        list.remove_range(self.positions(list, steps));
+        popped
+    }
+
+    /// Returns the end from which a command with a signed count searches.
+    const fn of_sign(count: i64) -> Self {
+        if count < 0 { Self::Right } else { Self::Left }
     }
 }
 
 /// Stores a list, and returns its length.
-fn store(db: &mut Database<'_>, key: &[u8], list: List) -> Result<Reply, Error> {
+fn store<'a>(db: &mut Database<'a>, key: &[u8], list: Collection<'a>) -> Result<Reply, Error> {
     let len = list.len();
-    db.put(key, Object::List(list), Expiry::Keep)?;
+    db.put_collection(key, list)?;
     Ok(Reply::count(len))
 }
 
 fn push(db: &mut Database<'_>, args: &[Bytes], end: End) -> Result<Reply, Error> {
-    let mut list = db.list(&args[1])?.cloned().unwrap_or_default();
+    let mut list = db.collection(&args[1], Kind::List)?;
     args[2..].iter().for_each(|element| end.push(&mut list, element.clone()));
     store(db, &args[1], list)
 }
@@ -69,8 +97,11 @@ fn push_if_exists(db: &mut Database<'_>, args: &[Bytes], end: End) -> Result<Rep
 
 /// Removes up to `count` elements. Returns `None` if the key does not exist.
 fn take(db: &mut Database<'_>, key: &[u8], end: End, count: usize) -> Result<Option<Vec<Reply>>, Error> {
-    let Some(mut list) = db.list(key)?.cloned() else { return Ok(None) };
-    let popped = std::iter::from_fn(|| end.pop(&mut list)).take(count).map(Reply::Bulk).collect();
+    let mut list = db.collection(key, Kind::List)?;
+    if list.is_empty() {
+        return Ok(None);
+    }
+    let popped = end.pop(&mut list, count).into_iter().map(Reply::Bulk).collect();
     if count > 0 {
         store(db, key, list)?;
     }
@@ -98,13 +129,13 @@ fn lmpop(db: &mut Database<'_>, args: &[Bytes]) -> Result<Reply, Error> {
 }
 
 fn lmove(db: &mut Database<'_>, args: &[Bytes], from: End, to: End) -> Result<Reply, Error> {
-    let mut source = db.list(&args[1])?.cloned().unwrap_or_default();
-    let Some(element) = from.pop(&mut source) else { return Ok(Reply::Nil) };
+    let mut source = db.collection(&args[1], Kind::List)?;
+    let Some(element) = from.pop(&mut source, 1).pop() else { return Ok(Reply::Nil) };
     if args[1] == args[2] {
         to.push(&mut source, element.clone());
     } else {
         // The destination comes first, because only it can exceed the size limit.
-        let mut destination = db.list(&args[2])?.cloned().unwrap_or_default();
+        let mut destination = db.collection(&args[2], Kind::List)?;
         to.push(&mut destination, element.clone());
         store(db, &args[2], destination)?;
     }
@@ -113,62 +144,92 @@ fn lmove(db: &mut Database<'_>, args: &[Bytes], from: End, to: End) -> Result<Re
 }
 
 /// Parses an index, and returns its position if the list has it.
-fn position(list: &List, index: &[u8]) -> Result<Option<usize>, Error> {
+fn position(list: &Collection<'_>, index: &[u8]) -> Result<Option<usize>, Error> {
     let index = integer(index)?;
     Ok(index_range(index, index, list.len()).next())
 }
 
 fn lindex(db: &mut Database<'_>, args: &[Bytes]) -> Result<Reply, Error> {
-    let Some(list) = db.list(&args[1])? else { return Ok(Reply::Nil) };
-    Ok(position(list, &args[2])?.map(|at| list[at].clone()).into())
+    let list = db.collection(&args[1], Kind::List)?;
+    if list.is_empty() {
+        return Ok(Reply::Nil);
+    }
+    Ok(position(&list, &args[2])?.and_then(|at| list.at(at)).map(|element| element.name).into())
 }
 
 fn lset(db: &mut Database<'_>, args: &[Bytes]) -> Result<Reply, Error> {
-    let mut list = db.list(&args[1])?.cloned().ok_or(Error::fixed("ERR no such key"))?;
+    let mut list = db.collection(&args[1], Kind::List)?;
+    if list.is_empty() {
+        return Err(Error::fixed("ERR no such key"));
+    }
     let at = position(&list, &args[2])?.ok_or(Error::fixed("ERR index out of range"))?;
-    list[at] = args[3].clone();
+    list.replace_at(at, args[3].clone());
     store(db, &args[1], list).map(|_| Reply::OK)
 }
 
 fn linsert(db: &mut Database<'_>, args: &[Bytes]) -> Result<Reply, Error> {
     let offset = ["before", "after"].iter().position(|side| is(&args[2], side)).ok_or(Error::SYNTAX)?;
-    let Some(mut list) = db.list(&args[1])?.cloned() else { return Ok(Reply::Integer(0)) };
-    let Some(pivot) = list.iter().position(|element| *element == args[3]) else { return Ok(Reply::Integer(-1)) };
-    list.insert(pivot + offset, args[4].clone());
+    let mut list = db.collection(&args[1], Kind::List)?;
+    if list.is_empty() {
+        return Ok(Reply::Integer(0));
+    }
+    let Some(pivot) = occurrences(&list, &args[3], End::Left, usize::MAX, 1).pop() else {
+        return Ok(Reply::Integer(-1));
+    };
+    list.insert_at(pivot + offset, args[4].clone());
     store(db, &args[1], list)
 }
 
-/// Returns the elements between the two indexes after the key.
-fn slice(db: &mut Database<'_>, args: &[Bytes]) -> Result<List, Error> {
+/// Returns a list, and the positions between the two indexes after its key.
+fn slice<'a>(db: &mut Database<'a>, args: &[Bytes]) -> Result<(Collection<'a>, Range<usize>), Error> {
     let (start, stop) = (integer(&args[2])?, integer(&args[3])?);
-    let slice = |list: &List| list.range(index_range(start, stop, list.len())).cloned().collect();
-    Ok(db.list(&args[1])?.map(slice).unwrap_or_default())
+    let list = db.collection(&args[1], Kind::List)?;
+    let positions = index_range(start, stop, list.len());
+    Ok((list, positions))
 }
 
 fn lrange(db: &mut Database<'_>, args: &[Bytes]) -> Result<Reply, Error> {
-    Ok(Reply::Array(bulks(&slice(db, args)?)))
+    let (list, positions) = slice(db, args)?;
+    Ok(Reply::Array(names(list.range(positions))))
 }
 
 fn ltrim(db: &mut Database<'_>, args: &[Bytes]) -> Result<Reply, Error> {
-    let kept = slice(db, args)?;
-    store(db, &args[1], kept).map(|_| Reply::OK)
+    let (mut list, kept) = slice(db, args)?;
+    list.remove_range(kept.end..list.len());
+    list.remove_range(0..kept.start);
+    store(db, &args[1], list).map(|_| Reply::OK)
 }
 
-/// Returns the positions of an element among the first `len_max` elements, from the right if `direction` is negative.
-fn occurrences(list: &List, element: &[u8], direction: i64, len_max: usize) -> impl Iterator<Item = usize> {
-    let positions = (0..list.len()).map(move |step| if direction < 0 { list.len() - 1 - step } else { step });
-    positions.take(len_max).filter(move |at| list[*at] == element)
+/// Returns the first `most` positions of an element within `len_max` elements from an end. It reads little more of a
+/// large list than it must.
+fn occurrences(list: &Collection<'_>, element: &[u8], end: End, len_max: usize, most: usize) -> Vec<usize> {
+    let len = list.len().min(len_max);
+    let mut found = Vec::new();
+    let mut done = 0;
+    while done < len && found.len() < most {
+        let steps = done..len.min(done + done.clamp(SEARCH_WINDOW.start, SEARCH_WINDOW.end));
+        let elements = end.read(list, steps.clone());
+        // The next attempt has the missing pages, and may need no others.
+        if elements.len() < steps.len() {
+            break;
+        }
+        done = steps.end;
+        let matches = steps.zip(elements).filter(|(_, other)| other == element);
+        found.extend(matches.map(|(step, _)| end.positions(list, step..step + 1).start));
+    }
+    found.truncate(most);
+    found
 }
 
 fn lrem(db: &mut Database<'_>, args: &[Bytes]) -> Result<Reply, Error> {
     let count = integer(&args[2])?;
-    let list = db.list(&args[1])?.cloned().unwrap_or_default();
+    let mut list = db.collection(&args[1], Kind::List)?;
     let most = if count == 0 { usize::MAX } else { magnitude(count) };
-    let mut removed: Vec<_> = occurrences(&list, &args[3], count, usize::MAX).take(most).collect();
+    let mut removed = occurrences(&list, &args[3], End::of_sign(count), usize::MAX, most);
     if !removed.is_empty() {
         removed.sort_unstable();
-        let kept = list.into_iter().enumerate().filter(|(at, _)| removed.binary_search(at).is_err());
-        store(db, &args[1], kept.map(|(_, element)| element).collect())?;
+        removed.iter().rev().for_each(|at| list.remove_range(*at..at + 1));
+        store(db, &args[1], list)?;
     }
     Ok(Reply::count(removed.len()))
 }
@@ -189,10 +250,12 @@ fn lpos(db: &mut Database<'_>, args: &[Bytes]) -> Result<Reply, Error> {
             _ => return Err(Error::SYNTAX),
         }
     }
-    let found = db.list(&args[1])?.into_iter().flat_map(|list| occurrences(list, &args[2], rank, len_max));
-    let mut found = found.skip(magnitude(rank) - 1).map(Reply::count);
+    let skipped = magnitude(rank) - 1;
+    let most = skipped.saturating_add(count.unwrap_or(1));
+    let found = occurrences(&db.collection(&args[1], Kind::List)?, &args[2], End::of_sign(rank), len_max, most);
+    let mut found = found.into_iter().skip(skipped).map(Reply::count);
     Ok(match count {
-        Some(count) => Reply::Array(found.take(count).collect()),
+        Some(_) => Reply::Array(found.collect()),
         None => found.next().unwrap_or(Reply::Nil),
     })
 }

@@ -61,7 +61,7 @@ fn eval(db: &mut Database<'_>, args: &[Bytes], is_read_only: bool) -> Result<Rep
     let (keys, arguments) = split_keys(args)?;
     check_size(&args[1]).map_err(|error| db.budget.reject(error))?;
     let protocol = db.protocol;
-    db.budget.is_atomic = true;
+    db.budget.is_atomic.set(true);
     let result = interpreter::run(db, &Invocation { source: &args[1], keys, arguments, is_read_only });
     db.protocol = protocol;
     match result {

@@ -26,6 +26,7 @@ use crate::peer;
 
 const DATA: &str = "/api/v1/data/{*key}";
 const STRONG_DATA: &str = "/api/v1/strong/data/{*key}";
+const STRONG_COLLECTION: &str = "/api/v1/strong/collection/{*key}";
 
 const KEY: Parameter = Parameter("key", Kind::Needed, "the key");
 const R: Parameter =
@@ -256,6 +257,21 @@ pub(crate) const ROUTES: &[Route] = &[
         .with(STRONG_DELETE)
         .limited(OWN_KEYS)
         .returns::<api::StrongDeleteResponse<'_>>(),
+    reads(STRONG_COLLECTION, Access::Read, || get(strong::read_part), "Read a part of a Redis collection of any size.")
+        .with(strong::READ_PART)
+        .limited(OWN_KEYS)
+        .returns::<api::CollectionPart>(),
+    posts(
+        STRONG_COLLECTION,
+        Access::Write,
+        || post(strong::upload),
+        "Upload pages of a large Redis collection, as a restore does.",
+    )
+    .with(&[TIMEOUT])
+    .limited(OWN_KEYS)
+    .body::<api::CollectionUpload>()
+    .writes_keys()
+    .returns::<api::CollectionUploadResponse>(),
     reads("/api/v1/strong/list", Access::Read, || get(strong::list), "List strong keys and their values in key order.")
         .with(strong::LIST)
         .limited(OWN_PREFIX)

@@ -8,6 +8,7 @@
 //! state/        the state of the node, and of one connection
 //! protocol/     RESP
 //! divisible     the commands that may be split at a limit
+//! sweeper       deletes the pages of large collections that are gone
 //! standby       the ports through which phpredis fails over
 //! ```
 
@@ -20,6 +21,7 @@ mod port;
 mod protocol;
 mod standby;
 mod state;
+pub(crate) mod sweeper;
 #[cfg(any(test, fuzzing))]
 mod untrusted;
 

@@ -8,7 +8,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use quorate_core::transaction::{Evaluated, Evaluation, Execution, Snapshot};
+use quorate_core::transaction::{Evaluated, Evaluation, Execution, Program, Snapshot};
 use quorate_redis::{Cost, Task};
 use tokio::sync::{mpsc, oneshot};
 
@@ -126,10 +126,14 @@ impl Evaluators {
 
 /// Runs the first program, and the others until the deadline.
 fn run_until(evaluation: Evaluation, deadline: Instant) -> Evaluated {
+    let programs: Vec<Program> = evaluation.programs().skip(1).cloned().collect();
+    let mut later = programs.iter();
     let mut is_first = true;
     evaluation.run_or_replace(|program, snapshot| {
-        (take(&mut is_first) || Instant::now() < deadline)
-            .then(|| quorate_redis::evaluate_or_replace(program, snapshot))?
+        if !take(&mut is_first) {
+            later.next().filter(|_| Instant::now() < deadline)?;
+        }
+        quorate_redis::evaluate_or_replace(program, snapshot, later.clone().take_while(|_| Instant::now() < deadline))
     })
 }
 

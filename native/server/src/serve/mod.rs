@@ -10,7 +10,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures_util::future::{OptionFuture, join, join_all};
+use futures_util::future::{OptionFuture, join_all, join3};
 use quorate_core::node::StartError;
 use quorate_storage::{OpenError, Store};
 use tokio::signal::unix::{SignalKind, signal};
@@ -35,7 +35,7 @@ use crate::page::Page;
 use crate::peer::{PeerCredentials, Secret, SecretError};
 use crate::process::reload::Reloads;
 use crate::process::{descriptors, memory};
-use crate::redis::{self, Port, Service};
+use crate::redis::{self, Port, Service, sweeper};
 use crate::runtime::restart;
 use crate::runtime::{Runtime, RuntimeError};
 use crate::security::revocations::Revocations;
@@ -303,7 +303,8 @@ pub async fn serve(
     tokio::spawn(app.clone().record_history());
     let (stop, stopped) = watch::channel(false);
     let serving = serve_http(&app, server, second, stopped);
-    let monitoring = tokio::spawn(join(monitor::run(runtime.clone(), given), recording));
+    let monitoring =
+        tokio::spawn(join3(monitor::run(runtime.clone(), given), recording, sweeper::run(runtime.clone())));
     supervisor.listens();
     let reporting = {
         let supervisor = supervisor.clone();

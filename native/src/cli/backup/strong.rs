@@ -9,7 +9,11 @@ use quorate_server::epoch;
 use super::file::SavedStrong;
 use super::gap::Gap;
 use super::requests;
+use crate::cli::copy::collection;
 use crate::cli::copy::value::{SavedValue, listed_key};
+
+/// The size of its large collections at which a page ends early.
+const PAGE_BYTES: usize = 32 * 1_024 * 1_024;
 
 /// A scan in key order.
 pub(super) struct StrongScan<'a> {
@@ -59,17 +63,32 @@ impl<'a> StrongScan<'a> {
             None => String::new(),
         };
         let response = requests::strong_page(self.cluster, self.prefix, from, &moment).await?;
-        let StrongListResponse::<StrongEntry<'_>> { revision, keys, next } = parse(&response.body)?;
-        let (now_ms, mut saved) = (epoch::now_ms(), Vec::new());
-        for entry in keys {
+        let StrongListResponse::<StrongEntry<'_>> { revision, keys, mut next } = parse(&response.body)?;
+        let now_ms = epoch::now_ms();
+        let mut saved = Vec::new();
+        let mut gaps = Vec::new();
+        let mut bytes = 0;
+        for mut entry in keys {
             let key = listed_key(&entry.key)?;
-            if entry.value.is_some() || entry.value_base64.is_some() {
-                saved.push(SavedStrong { key, values: [SavedValue::of(entry.into(), now_ms).in_one_line()] });
-            } else {
-                let reason = "the cluster listed it without its value".into();
-                self.gaps.push(Gap::StrongKey { key: key.to_string(), reason });
+            if bytes > PAGE_BYTES {
+                next = Some(key.to_string());
+                break;
+            }
+            match collection::expand(self.cluster, &mut entry, revision).await {
+                // The page is read again at a later revision.
+                Err(error) if error.kind() == ErrorKind::Compacted && self.revision.is_some() => return Err(error),
+                Err(error) => gaps.push(Gap::StrongKey { key: key.to_string(), reason: error.to_string() }),
+                Ok(()) if entry.value.is_none() && entry.value_base64.is_none() => {
+                    let reason = "the cluster listed it without its value".into();
+                    gaps.push(Gap::StrongKey { key: key.to_string(), reason });
+                }
+                Ok(()) => {
+                    bytes += entry.value_base64.as_ref().map_or(0, String::len);
+                    saved.push(SavedStrong { key, values: [SavedValue::of(entry.into(), now_ms).in_one_line()] });
+                }
             }
         }
+        self.gaps.append(&mut gaps);
         (self.from, self.revision) = (next, Some(revision));
         self.highest_revision = self.highest_revision.max(self.revision);
         Ok(saved)

@@ -9,6 +9,7 @@ use serde::Serialize;
 
 use super::file::{FileError, Reader, Saved, SavedKey, SavedStrong};
 use super::gap::Gap;
+use crate::cli::copy::collection::is_large;
 
 /// A summary of an intact backup.
 #[derive(Debug, Default, Serialize)]
@@ -74,7 +75,10 @@ impl Findings {
     fn check_strong(&mut self, SavedStrong { key, values: [saved] }: SavedStrong, now_ms: u64) -> Result<(), Error> {
         if saved.is_expired(now_ms) {
             self.expired += 1;
-        } else if key.as_str().len() + saved.into_value()?.bytes.len() > limits::TRANSACTION_BYTES_MAX {
+            return Ok(());
+        }
+        let value = saved.into_value()?;
+        if key.as_str().len() + value.bytes.len() > limits::TRANSACTION_BYTES_MAX && !is_large(&value) {
             return Err(Error::invalid("its value is too large for a strong key"));
         }
         Ok(())

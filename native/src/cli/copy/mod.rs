@@ -8,10 +8,12 @@
 //! batch     decides for each key of a batch: write, keep or skip
 //! eventual  the requests for eventual keys
 //! strong    the requests for strong keys
+//! collection  the requests for large Redis collections
 //! ```
 
 mod batch;
 mod cluster;
+pub(super) mod collection;
 mod eventual;
 mod record;
 mod strong;

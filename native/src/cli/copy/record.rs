@@ -9,6 +9,7 @@ use quorate_client::{Error, Value};
 use quorate_core::id::Key;
 use serde_json::value::RawValue;
 
+use super::collection::is_large;
 use super::value::{SavedValue, is_malformed, without_replaced};
 
 /// A key and all that it holds.
@@ -37,7 +38,8 @@ impl Record {
         for saved in values {
             let deadline_ms = saved.deadline_ms;
             let mut value = saved.into_value()?;
-            if (is_strong || value.crdt_type().is_none()) && is_malformed(&value) {
+            let is_valid = if is_strong { is_large(&value) } else { value.crdt_type().is_some() };
+            if !is_valid && is_malformed(&value) {
                 value.content_type = "application/octet-stream".into();
                 record.was_malformed = true;
             }

@@ -12,6 +12,7 @@ use quorate_client::{Client, Error};
 use serde::de::IgnoredAny;
 
 use super::cluster::is_about_the_key;
+use super::collection::{self, large_kind};
 use super::record::Record;
 use super::value::SavedValue;
 
@@ -36,9 +37,17 @@ pub(super) async fn read(client: &Client, records: &[&Record], now_ms: impl Fn()
     let read_part = async |part: &[&Record]| {
         let get = |record: &&Record| TransactionStep { get: Some(record.key.to_string()), ..Default::default() };
         let response = transact(client, Vec::new(), part.iter().map(get).collect()).await?;
-        let TransactionResponse::<Option<StrongEntry<'_>>> { results, .. } = parse(&response.body)?;
+        let TransactionResponse::<Option<StrongEntry<'_>>> { mut results, revision, .. } = parse(&response.body)?;
         if results.len() != part.len() {
             return Err(Error::not_understood("malformed response: a read without a result"));
+        }
+        for (record, entry) in part.iter().zip(&mut results) {
+            // A root differs from any other record, without its members.
+            if let Some(entry) = entry
+                && record.versions.iter().any(|version| large_kind(&version.value).is_some())
+            {
+                collection::expand(client, entry, revision).await?;
+            }
         }
         let found = |(record, entry): (&&Record, Option<StrongEntry<'_>>)| {
             let values = entry.into_iter().map(|entry| SavedValue::of(entry.into(), now_ms())).collect();
@@ -57,6 +66,14 @@ pub(super) async fn put(
     now_ms: impl Fn() -> u64,
 ) -> Vec<Result<bool, Error>> {
     let put_part = async |part: &[&Record]| {
+        if let Some(kind) = part.iter().find_map(|record| large_kind(&record.versions[0].value)) {
+            let [record] = part else { return Ok(None) };
+            // A guess is not worth an upload.
+            let is_written = condition != Condition::AllAbsent
+                && collection::upload(client, record, kind, condition == Condition::None, || ttl_ms(record, now_ms()))
+                    .await?;
+            return Ok(Some(vec![is_written]));
+        }
         let conditions = match condition {
             Condition::None => Vec::new(),
             Condition::AllAbsent | Condition::EachAbsent => part.iter().map(|record| has_revision(record, 0)).collect(),

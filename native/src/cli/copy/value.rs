@@ -11,6 +11,8 @@ use quorate_redis::object;
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 
+use super::collection::large_kind;
+
 /// One value: JSON as it is, a CRDT, or bytes in Base64 with their content type.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct SavedValue {
@@ -79,7 +81,7 @@ impl SavedValue {
             (None, None, None) => Value::of_json("null"),
             _ => return Err(Error::invalid("its value needs both value_base64 and content_type")),
         };
-        if value.bytes.len() > limits::VALUE_BYTES_MAX {
+        if value.bytes.len() > limits::VALUE_BYTES_MAX && large_kind(&value).is_none() {
             return Err(Error::invalid(format!("its value is larger than {} bytes", limits::VALUE_BYTES_MAX)));
         }
         Ok(value)
@@ -111,9 +113,10 @@ pub(super) fn has_own_size_limit(value: &Value, is_strong: bool) -> bool {
     if !is_strong {
         return value.crdt_type().is_some();
     }
-    ContentType::new(&value.content_type).is_ok_and(|content_type| {
-        object::has_own_size_limit(&quorate_core::value::Value { content_type, bytes: value.bytes.clone() })
-    })
+    large_kind(value).is_some()
+        || ContentType::new(&value.content_type).is_ok_and(|content_type| {
+            object::has_own_size_limit(&quorate_core::value::Value { content_type, bytes: value.bytes.clone() })
+        })
 }
 
 /// Validates a key in a response.

@@ -6,21 +6,21 @@ use std::io;
 use std::time::Instant;
 
 use bytes::Bytes;
-use quorate_collection::decode_score;
 use quorate_core::limits::KEY_BYTES_MAX;
-use quorate_redis::limits::{COLLECTION_BYTES_MAX, MEMBERS_MAX};
-use quorate_redis::object::Object;
+use quorate_redis::limits::SMALL_BYTES_MAX;
 
 use super::connection::{Budget, Connection, OVERSIZED, malformed};
 use super::report::Report;
-use super::target::{Entry, Key, Kind, Target, collection_too_large};
+use super::target::{Entry, Key, Kind, Target};
 
 /// The `COUNT` of a scan.
 const PAGE_KEYS: &[u8] = b"500";
 /// A pipeline reads values until they exceed this size.
 const PIPELINE_BYTES: usize = 1_024 * 1_024;
-/// The memory of the response for the largest collection, with its scores. A string may grow by as much unnoticed.
-const RESPONSE_BYTES: usize = COLLECTION_BYTES_MAX + 128 * MEMBERS_MAX;
+/// The bytes by which a string may grow unnoticed after it was measured.
+const GROWTH_BYTES: usize = 192 * 1_024;
+/// The assumed size of a member, if the source does not report its memory.
+const MEMBER_BYTES: usize = 64;
 /// The attempts to read a key whose type or size keeps changing.
 const ATTEMPTS: usize = 5;
 
@@ -147,7 +147,7 @@ impl<'a> Reader<'a> {
             let length = self.connection.read_number().await?;
             match length.and_then(|length| self.target.check_length(&key, kind, length).map(|()| length)) {
                 Ok(bytes) if kind == Kind::String => self.measured.push(Candidate { key, kind, bytes }),
-                Ok(_) => collections.push(Candidate { key, kind, bytes: 0 }),
+                Ok(members) => collections.push(Candidate { key, kind, bytes: members * MEMBER_BYTES }),
                 Err(reason) => self.reject(key, &reason),
             }
         }
@@ -161,13 +161,15 @@ impl<'a> Reader<'a> {
             self.connection.queue(&[b"MEMORY", b"USAGE", &key.name, b"SAMPLES", b"0"]);
         }
         for candidate in collections {
-            let bytes = self.connection.read_number().await?.unwrap_or(COLLECTION_BYTES_MAX / 8);
+            let bytes =
+                self.connection.read_number().await?.unwrap_or_else(|_| candidate.bytes.max(SMALL_BYTES_MAX / 8));
             self.measured.push(Candidate { bytes, ..candidate });
         }
         Ok(())
     }
 
-    async fn read_values(&mut self, candidates: Vec<Candidate>) -> io::Result<Vec<(Entry, Object)>> {
+    /// Returns each key with the names of its fields that may have TTLs.
+    async fn read_values(&mut self, candidates: Vec<Candidate>) -> io::Result<Vec<(Entry, Vec<Bytes>)>> {
         for Candidate { key: Key { name, .. }, kind, .. } in &candidates {
             match kind {
                 Kind::String => self.connection.queue(&[b"GET", name]),
@@ -180,21 +182,23 @@ impl<'a> Reader<'a> {
         }
         let (mut entries, mut first_response) = (Vec::new(), None);
         for Candidate { key, kind, bytes } in candidates {
-            let string_bytes = if kind == Kind::String { bytes } else { 0 };
-            let items = self.connection.read(Budget::of(string_bytes + RESPONSE_BYTES)).await?;
+            let budget = if kind == Kind::String { bytes + GROWTH_BYTES } else { self.target.response_bytes_max() };
+            let items = self.connection.read(Budget::of(budget)).await?;
             // Redis executes a pipeline at once, however long its responses take to arrive.
             let read_at = *first_response.get_or_insert_with(Instant::now);
             match (items, self.connection.read_number::<i64>().await?) {
                 (Ok(items), Ok(ttl_ms)) if items.is_empty() || ttl_ms == -2 => self.report.count_vanished(),
                 (Ok(items), Ok(ttl_ms)) => {
-                    let (object, ttl_ms) = (object_of(kind, items)?, u64::try_from(ttl_ms).ok());
-                    match self.target.check_ttl(ttl_ms).and_then(|()| self.target.encode(&key, kind, &object)) {
-                        Ok(value) => entries.push((Entry { key, value, ttl_ms, read_at }, object)),
+                    let ttl_ms = u64::try_from(ttl_ms).ok();
+                    let has_fields = kind == Kind::Hash && self.has_field_ttls;
+                    let fields = if has_fields { items.iter().step_by(2).cloned().collect() } else { Vec::new() };
+                    match self.target.check_ttl(ttl_ms).and_then(|()| self.target.encode(&key, kind, items)) {
+                        Ok(value) => entries.push((Entry { key, value, ttl_ms, read_at }, fields)),
                         Err(reason) => self.reject(key, &reason),
                     }
                 }
                 (Err(error), _) if error == OVERSIZED && kind != Kind::String => {
-                    self.reject(key, &collection_too_large());
+                    self.reject(key, &self.target.collection_too_large());
                 }
                 (Err(error), _) | (_, Err(error)) => self.reject(key, &error),
             }
@@ -203,13 +207,13 @@ impl<'a> Reader<'a> {
     }
 
     /// Skips the hashes that have a field with a TTL, which would never expire in the cluster.
-    async fn without_field_ttls(&mut self, entries: Vec<(Entry, Object)>) -> io::Result<Vec<Entry>> {
+    async fn without_field_ttls(&mut self, entries: Vec<(Entry, Vec<Bytes>)>) -> io::Result<Vec<Entry>> {
         let (mut kept, mut hashes) = (Vec::new(), Vec::new());
-        for (entry, object) in entries {
-            if let (Object::Hash(hash), true) = (&object, self.has_field_ttls) {
-                let count = hash.len().to_string();
+        for (entry, fields) in entries {
+            if !fields.is_empty() {
+                let count = fields.len().to_string();
                 let mut command: Vec<&[u8]> = vec![b"HPTTL", &entry.key.name, b"FIELDS", count.as_bytes()];
-                command.extend(hash.iter().map(|(field, _)| &field[..]));
+                command.extend(fields.iter().map(|field| &field[..]));
                 self.connection.queue(&command);
                 hashes.push(entry);
             } else {
@@ -217,7 +221,7 @@ impl<'a> Reader<'a> {
             }
         }
         for entry in hashes {
-            match self.connection.read(Budget::DEFAULT).await? {
+            match self.connection.read(Budget::of(self.target.response_bytes_max())).await? {
                 Ok(ttls) if ttls.iter().all(|ttl| ttl == "-1") => kept.push(entry),
                 // A field has just expired, or was deleted.
                 Ok(ttls) if ttls.iter().all(|ttl| ttl.starts_with(b"-")) => self.retry(entry.key),
@@ -244,18 +248,4 @@ impl<'a> Reader<'a> {
             self.report.skip(key.database, &key.name, "it kept changing while it was read");
         }
     }
-}
-
-fn object_of(kind: Kind, mut items: Vec<Bytes>) -> io::Result<Object> {
-    let pairs = || items.as_chunks().0.iter().cloned().map(|[name, value]| (name, value));
-    Ok(match kind {
-        Kind::Hash => Object::Hash(pairs().collect()),
-        Kind::SortedSet => {
-            let scored = pairs().map(|(member, score)| Ok((member, decode_score(&score).ok_or_else(malformed)?)));
-            Object::SortedSet(scored.collect::<io::Result<_>>()?)
-        }
-        Kind::String => Object::String(items.pop().ok_or_else(malformed)?),
-        Kind::Set => Object::Set(items.into_iter().collect()),
-        Kind::List => Object::List(items.into()),
-    })
 }

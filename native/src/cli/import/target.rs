@@ -6,12 +6,13 @@ use std::time::Instant;
 use bytes::Bytes;
 use quorate_api::CrdtType;
 use quorate_client::Value;
+use quorate_collection::{decode_score, encode_score};
 use quorate_core::change::Text;
 use quorate_core::limits::{CRDT_BYTES_MAX, KEY_BYTES_MAX, TRANSACTION_BYTES_MAX, TTL_S_MAX};
 use quorate_redis::crdt::{to_json, to_text};
 use quorate_redis::key::stored_name;
-use quorate_redis::limits::{COLLECTION_BYTES_MAX, DATABASES, MEMBERS_MAX};
-use quorate_redis::object::Object;
+use quorate_redis::limits::{DATABASES, LARGE_BYTES_MAX, MEMBER_COST_BYTES, SMALL_BYTES_MAX, SMALL_MEMBERS_MAX};
+use quorate_redis::{collection, object};
 use serde_json::json;
 
 use crate::cli::copy::{Record, Version, Writer};
@@ -100,7 +101,8 @@ impl Target {
         let (unit, max, origin) = match kind {
             Kind::String if !self.is_eventual && strong_max < self.value_bytes_max => ("bytes", strong_max, ""),
             Kind::String => ("bytes", self.value_bytes_max, " (--max-value-size)"),
-            _ => ("members", MEMBERS_MAX, ""),
+            _ if self.is_eventual => ("members", SMALL_MEMBERS_MAX, ""),
+            _ => ("members", LARGE_BYTES_MAX / MEMBER_COST_BYTES, ""),
         };
         if length > max { Err(format!("it has {length} {unit}, and the limit is {max}{origin}")) } else { Ok(()) }
     }
@@ -112,38 +114,73 @@ impl Target {
         Ok(())
     }
 
-    /// Returns the value that stores an object. Its size may have changed since it was measured.
-    pub(super) fn encode(&self, key: &Key, kind: Kind, object: &Object) -> Result<Value, String> {
-        let (length, collection_bytes) = match object {
-            Object::String(bytes) => (bytes.len(), 0),
-            collection => collection.size().unwrap_or_default(),
-        };
-        self.check_length(key, kind, length)?;
-        if collection_bytes > COLLECTION_BYTES_MAX {
-            return Err(collection_too_large());
-        }
-        let (crdt, json, bytes): (_, _, usize) = match object {
-            Object::Set(set) if self.is_eventual => {
-                let members: Vec<_> = set.iter().map(|member| to_text(member)).collect();
-                (CrdtType::Set, json!(members), members.iter().map(Text::len).sum())
-            }
-            Object::Hash(hash) if self.is_eventual => {
-                let fields: BTreeMap<_, _> = hash.iter().map(|(name, value)| (to_text(name), to_text(value))).collect();
-                let bytes = hash.iter().map(|(name, value)| to_text(name).len() + to_json(value).len()).sum();
-                (CrdtType::Map, json!(fields), bytes)
-            }
-            _ => {
-                let value = object.encode();
+    /// Returns the memory that the response for the largest collection takes, with its scores.
+    pub(super) const fn response_bytes_max(&self) -> usize {
+        if self.is_eventual { SMALL_BYTES_MAX + 128 * SMALL_MEMBERS_MAX } else { 2 * LARGE_BYTES_MAX }
+    }
+
+    pub(super) fn collection_too_large(&self) -> String {
+        let max = if self.is_eventual { SMALL_BYTES_MAX } else { LARGE_BYTES_MAX };
+        format!("its members exceed the limit of {max} bytes")
+    }
+
+    /// Returns the value that stores the strings of a response. Their size may have changed since it was measured.
+    pub(super) fn encode(&self, key: &Key, kind: Kind, mut items: Vec<Bytes>) -> Result<Value, String> {
+        let stored_kind = match kind {
+            Kind::String => {
+                let value = object::string(items.pop().unwrap_or_default());
+                self.check_length(key, kind, value.bytes.len())?;
                 return Ok(Value { content_type: value.content_type.as_str().into(), bytes: value.bytes });
             }
+            Kind::Hash => collection::Kind::Hash,
+            Kind::Set => collection::Kind::Set,
+            Kind::List => collection::Kind::List,
+            Kind::SortedSet => collection::Kind::SortedSet,
         };
-        if bytes > CRDT_BYTES_MAX {
-            return Err(format!("its stored form has {bytes} bytes, and the limit is {CRDT_BYTES_MAX}"));
+        let size =
+            |member: &[Bytes]| member[0].len() + member.get(1).filter(|_| kind == Kind::Hash).map_or(0, Bytes::len);
+        let sizes = items.chunks(stored_kind.width()).map(size);
+        let members = sizes.len();
+        let bytes: usize = sizes.clone().sum();
+        self.check_length(key, kind, members)?;
+        if self.is_eventual && bytes > SMALL_BYTES_MAX {
+            return Err(self.collection_too_large());
         }
-        Ok(Value { content_type: crdt.content_type().into(), bytes: json.to_string().into() })
+        collection::check_limits(members, bytes, sizes.max().unwrap_or(0))?;
+        // In the order in which the cluster returns them, so that a repeated import finds the key unchanged.
+        match kind {
+            Kind::Set => items.sort_unstable(),
+            Kind::Hash if members > SMALL_MEMBERS_MAX || bytes > SMALL_BYTES_MAX => {
+                items.as_chunks_mut::<2>().0.sort_unstable();
+            }
+            Kind::SortedSet => {
+                for [_, score] in items.as_chunks_mut().0 {
+                    *score = encode_score(decode_score(score).ok_or("a score is not a number")?).into();
+                }
+            }
+            _ => {}
+        }
+        if self.is_eventual {
+            return encode_crdt(kind, &items);
+        }
+        let bytes = quorate_collection::encode(items.len(), items).into();
+        Ok(Value { content_type: stored_kind.content_type().into(), bytes })
     }
 }
 
-pub(super) fn collection_too_large() -> String {
-    format!("its members exceed the limit of {COLLECTION_BYTES_MAX} bytes")
+/// Returns the value that stores a set or a hash in an eventual key.
+fn encode_crdt(kind: Kind, items: &[Bytes]) -> Result<Value, String> {
+    let (crdt, json, bytes): (_, _, usize) = if kind == Kind::Set {
+        let members: Vec<_> = items.iter().map(|member| to_text(member)).collect();
+        (CrdtType::Set, json!(members), members.iter().map(Text::len).sum())
+    } else {
+        let pairs = items.as_chunks().0;
+        let fields: BTreeMap<_, _> = pairs.iter().map(|[name, value]| (to_text(name), to_text(value))).collect();
+        let bytes = pairs.iter().map(|[name, value]| to_text(name).len() + to_json(value).len()).sum();
+        (CrdtType::Map, json!(fields), bytes)
+    };
+    if bytes > CRDT_BYTES_MAX {
+        return Err(format!("its stored form has {bytes} bytes, and the limit is {CRDT_BYTES_MAX}"));
+    }
+    Ok(Value { content_type: crdt.content_type().into(), bytes: json.to_string().into() })
 }

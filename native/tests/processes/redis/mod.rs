@@ -12,6 +12,7 @@ mod failover;
 mod import;
 mod info;
 mod interplay;
+mod large;
 mod large_commands;
 mod late_writes;
 mod limits;

@@ -1,6 +1,7 @@
 //! Tests of the state machine against a naive model that keeps a whole map for each revision.
 
 mod effects;
+mod pages;
 mod rules;
 
 use alloc::vec::Vec;

@@ -2,22 +2,21 @@
 
 mod ranges;
 
-use std::collections::BTreeMap;
-
 use bytes::Bytes;
+use quorate_collection::Kind;
 
-use self::ranges::{By, Order, count_range, list_range, remove_members, remove_range, zrangestore};
-use super::collection::{RandomChoice, is, look_up, multi_pop, pop_count, scan, value_of};
-use crate::database::{Database, Expiry};
+use self::ranges::{By, Order, count_range, list_range, remove_range, zrangestore};
+use super::collection::{RandomChoice, is, multi_pop, pop_count, remove_members, scan};
+use crate::collection::Member;
+use crate::database::Database;
 use crate::error::Error;
 use crate::number::{double, format_double};
-use crate::object::{Object, SortedSet};
 use crate::reply::Reply;
 use crate::spec::{Keys, Spec};
 
 pub(super) const COMMANDS: &[Spec] = &[
     Spec::writes("zadd", -4, |db, args| add(db, args, AddOptions::default())),
-    Spec::reads("zcard", 2, |db, args| Ok(Reply::count(db.sorted_set(&args[1])?.map_or(0, Vec::len)))),
+    Spec::reads("zcard", 2, |db, args| Ok(Reply::count(db.collection(&args[1], Kind::SortedSet)?.len()))),
     Spec::reads("zcount", 4, |db, args| count_range(db, args, By::Score)),
     Spec::writes("zincrby", 4, |db, args| add(db, args, AddOptions { increments: true, ..AddOptions::default() })),
     Spec::reads("zlexcount", 4, |db, args| count_range(db, args, By::Member)),
@@ -31,7 +30,7 @@ pub(super) const COMMANDS: &[Spec] = &[
     Spec::reads("zrangebyscore", -4, |db, args| list_range(db, args, Some((By::Score, Order::Ascending)))),
     Spec::writes("zrangestore", -5, zrangestore).keys(Keys::TWO),
     Spec::reads("zrank", 3, |db, args| rank(db, args, Order::Ascending)),
-    Spec::writes("zrem", -3, zrem),
+    Spec::writes("zrem", -3, |db, args| remove_members(db, args, Kind::SortedSet)),
     Spec::writes("zremrangebylex", 4, |db, args| remove_range(db, args, By::Member)),
     Spec::writes("zremrangebyrank", 4, |db, args| remove_range(db, args, By::Rank)),
     Spec::writes("zremrangebyscore", 4, |db, args| remove_range(db, args, By::Score)),
@@ -40,11 +39,13 @@ pub(super) const COMMANDS: &[Spec] = &[
     Spec::reads("zrevrangebyscore", -4, |db, args| list_range(db, args, Some((By::Score, Order::Descending)))),
     Spec::reads("zrevrank", 3, |db, args| rank(db, args, Order::Descending)),
     Spec::reads("zscan", -3, zscan),
-    Spec::reads("zscore", 3, |db, args| Ok(score_reply(value_of(db.sorted_set(&args[1])?, &args[2])))),
+    Spec::reads("zscore", 3, |db, args| {
+        Ok(db.collection(&args[1], Kind::SortedSet)?.get(&args[2]).map_or(Reply::Nil, score))
+    }),
 ];
 
-fn score_reply(score: Option<&f64>) -> Reply {
-    score.copied().map_or(Reply::Nil, Reply::Double)
+const fn score(member: &Member) -> Reply {
+    Reply::Double(member.score)
 }
 
 /// The options of `ZADD`.
@@ -98,47 +99,48 @@ impl AddOptions {
 
 fn add(db: &mut Database<'_>, args: &[Bytes], mut options: AddOptions) -> Result<Reply, Error> {
     let pairs = options.parse(&args[2..])?;
-    let set = db.sorted_set(&args[1])?;
-    let stored = look_up(set, pairs.iter().map(|(_, member)| *member));
-    let (mut changes, mut count, mut last) = (BTreeMap::new(), 0, None);
-    for (given, member) in pairs {
-        let old = changes.get(member).or_else(|| stored[&member[..]]).copied();
+    let mut set = db.collection(&args[1], Kind::SortedSet)?;
+    let mut has_changed = false;
+    let mut count = 0;
+    let mut last = None;
+    for (given, name) in pairs {
+        let old = set.get(name).map(|member| member.score);
         last = options.new_score(old, given)?;
         if let Some(new) = last.filter(|new| Some(*new) != old) {
             // The addition turns -0 into 0, as Redis's small sorted sets do.
-            changes.insert(member, new + 0.0);
+            set.insert(Member { score: new + 0.0, ..Member::named(name.clone()) });
+            has_changed = true;
             count += usize::from(old.is_none() || options.counts_changes);
         }
     }
-    if !changes.is_empty() {
-        let unchanged = set.into_iter().flatten().filter(|(member, _)| !changes.contains_key(member)).cloned();
-        let mut set: SortedSet =
-            unchanged.chain(changes.iter().map(|(member, score)| ((*member).clone(), *score))).collect();
-        set.sort_by(|(a, a_score), (b, b_score)| a_score.total_cmp(b_score).then_with(|| a.cmp(b)));
-        db.put(&args[1], Object::SortedSet(set), Expiry::Keep)?;
+    if has_changed {
+        db.put_collection(&args[1], set)?;
     }
-    Ok(if options.increments { score_reply(last.as_ref()) } else { Reply::count(count) })
-}
-
-fn zrem(db: &mut Database<'_>, args: &[Bytes]) -> Result<Reply, Error> {
-    remove_members(db, &args[1], &args[2..]).map(Reply::count)
+    Ok(if options.increments { last.map_or(Reply::Nil, Reply::Double) } else { Reply::count(count) })
 }
 
 fn zmscore(db: &mut Database<'_>, args: &[Bytes]) -> Result<Reply, Error> {
-    let scores = look_up(db.sorted_set(&args[1])?, &args[2..]);
-    Ok(Reply::Array(args[2..].iter().map(|member| score_reply(scores[&member[..]])).collect()))
+    let set = db.collection(&args[1], Kind::SortedSet)?;
+    Ok(Reply::Array(args[2..].iter().map(|name| set.get(name).map_or(Reply::Nil, score)).collect()))
 }
 
 fn rank(db: &mut Database<'_>, args: &[Bytes], order: Order) -> Result<Reply, Error> {
-    let rank = order.of(db.sorted_set(&args[1])?).position(|(member, _)| *member == args[2]);
-    Ok(rank.map_or(Reply::Nil, Reply::count))
+    let set = db.collection(&args[1], Kind::SortedSet)?;
+    let Some(member) = set.get(&args[2]) else { return Ok(Reply::Nil) };
+    let rank = set.count_before(|key| key < (member.score, &member.name[..]));
+    Ok(Reply::count(order.mirror(&set, rank..rank + 1).start))
 }
 
 /// Removes the first `count` members, and returns them with their scores.
 fn take(db: &mut Database<'_>, key: &[u8], order: Order, count: usize) -> Result<Vec<(Reply, Reply)>, Error> {
-    let (members, scores): (Vec<_>, Vec<_>) = order.of(db.sorted_set(key)?).take(count).cloned().unzip();
-    remove_members(db, key, &members)?;
-    Ok(members.into_iter().map(Reply::Bulk).zip(scores.into_iter().map(Reply::Double)).collect())
+    let mut set = db.collection(key, Kind::SortedSet)?;
+    let ranks = order.mirror(&set, 0..count.min(set.len()));
+    let members = order.read(&set, ranks.clone());
+    if !ranks.is_empty() {
+        set.remove_range(ranks);
+        db.put_collection(key, set)?;
+    }
+    Ok(members.into_iter().map(|member| (Reply::Bulk(member.name), Reply::Double(member.score))).collect())
 }
 
 fn pop(db: &mut Database<'_>, args: &[Bytes], order: Order) -> Result<Reply, Error> {
@@ -165,16 +167,14 @@ fn zmpop(db: &mut Database<'_>, args: &[Bytes]) -> Result<Reply, Error> {
 
 fn zrandmember(db: &mut Database<'_>, args: &[Bytes]) -> Result<Reply, Error> {
     let choice = RandomChoice::parse(args, "withscores")?;
-    let set = db.sorted_set(&args[1])?.cloned().unwrap_or_default();
-    choice.reply(db, set, Reply::Double)
+    let set = db.collection(&args[1], Kind::SortedSet)?;
+    choice.reply(db, &set, score)
 }
 
 fn zscan(db: &mut Database<'_>, args: &[Bytes]) -> Result<Reply, Error> {
-    // Only here does Redis write whole scores up to 2^62 without an exponent.
-    let is_integer = |score: f64| score.fract() == 0.0 && score.abs() <= (1_u64 << 62) as f64;
-    let text = |score: f64| if is_integer(score) { format!("{score:.0}") } else { format_double(score) };
-    scan(db, args, |db| {
-        let set = db.sorted_set(&args[1])?.into_iter().flatten();
-        Ok(set.map(|(member, score)| (member.clone(), Some(text(*score).into()))).collect())
+    scan(db, args, Kind::SortedSet, |&Member { score, .. }| {
+        // Only here does Redis write whole scores up to 2^62 without an exponent.
+        let is_integer = score.fract() == 0.0 && score.abs() <= (1_u64 << 62) as f64;
+        Some(if is_integer { format!("{score:.0}") } else { format_double(score) }.into())
     })
 }

@@ -1,17 +1,17 @@
 //! Ranges of a sorted set by rank, score or member, and the commands that list, count, store and remove them.
 
 use std::cmp::Ordering;
+use std::ops::Range;
 
 use bytes::Bytes;
+use quorate_collection::Kind;
 
-use crate::commands::collection::{bulks, index_range, is, magnitude, remove_names};
+use crate::collection::{Collection, Key, Member};
+use crate::commands::collection::{index_range, is, magnitude, names};
 use crate::database::{Database, Expiry};
 use crate::error::Error;
 use crate::number::{double, integer};
-use crate::object::{Object, SortedSet};
 use crate::reply::Reply;
-
-type Scored = (Bytes, f64);
 
 /// What the two ends of a range name.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -29,9 +29,21 @@ pub(super) enum Order {
 }
 
 impl Order {
-    pub(super) fn of(self, set: Option<&SortedSet>) -> impl DoubleEndedIterator<Item = &Scored> + Clone {
-        let set = set.map_or(&[][..], Vec::as_slice);
-        (0..set.len()).map(move |step| &set[if self == Self::Ascending { step } else { set.len() - 1 - step }])
+    /// Converts ranks to positions in this order, or those back to ranks.
+    pub(super) const fn mirror(self, set: &Collection<'_>, range: Range<usize>) -> Range<usize> {
+        match self {
+            Self::Ascending => range,
+            Self::Descending => set.len().saturating_sub(range.end)..set.len().saturating_sub(range.start),
+        }
+    }
+
+    /// Returns the members with these ranks, in this order.
+    pub(super) fn read(self, set: &Collection<'_>, ranks: Range<usize>) -> Vec<Member> {
+        let mut members = set.range(ranks);
+        if self == Self::Descending {
+            members.reverse();
+        }
+        members
     }
 }
 
@@ -64,14 +76,25 @@ impl<'a> Bound<'a> {
     }
 
     /// Returns whether an item is on this side of the bound, or on an inclusive bound.
-    fn admits(self, item: &Scored, side: Ordering) -> bool {
+    fn admits(self, (other_score, name): Key<'_>, side: Ordering) -> bool {
         let (ordering, is_inclusive) = match self {
             Self::Lowest => (Some(Ordering::Greater), false),
             Self::Highest => (Some(Ordering::Less), false),
-            Self::Score { score, is_inclusive } => (item.1.partial_cmp(&score), is_inclusive),
-            Self::Member { member, is_inclusive } => (Some(item.0[..].cmp(member)), is_inclusive),
+            Self::Score { score, is_inclusive } => (other_score.partial_cmp(&score), is_inclusive),
+            Self::Member { member, is_inclusive } => (Some(name.cmp(member)), is_inclusive),
         };
         ordering == Some(side) || is_inclusive && ordering == Some(Ordering::Equal)
+    }
+
+    /// Returns the rank at which a range starts or ends, if it lies on this side of the bound. For a bound on members,
+    /// all scores are taken to equal the first, as Redis requires.
+    fn rank_in(self, set: &Collection<'_>, side: Ordering) -> usize {
+        let is_before = |key: Key<'_>| self.admits(key, side) == (side == Ordering::Less);
+        if !matches!(self, Self::Member { .. }) {
+            return set.count_before(is_before);
+        }
+        let common = set.at(0).map_or(0.0, |first| first.score);
+        set.count_before(|key| key.0 < common || key.0 == common && is_before(key))
     }
 }
 
@@ -119,71 +142,82 @@ impl Query {
         }
     }
 
-    /// Returns the members of a range. `args` starts with the key and the range's two ends.
-    fn run<'a>(&self, db: &'a mut Database<'_>, args: &[Bytes]) -> Result<Vec<&'a Scored>, Error> {
+    /// Returns a sorted set, and the ranks of a range in it. `args` starts with the key and the range's two ends.
+    fn run<'a>(&self, db: &mut Database<'a>, args: &[Bytes]) -> Result<(Collection<'a>, Range<usize>), Error> {
         let (start, stop) = match self.by {
             By::Rank => {
-                let (start, stop, set) = (integer(&args[1])?, integer(&args[2])?, db.sorted_set(&args[0])?);
-                let ranks = index_range(start, stop, set.map_or(0, Vec::len));
-                return Ok(self.order.of(set).take(ranks.end).skip(ranks.start).collect());
+                let (start, stop) = (integer(&args[1])?, integer(&args[2])?);
+                let set = db.collection(&args[0], Kind::SortedSet)?;
+                let ranks = self.order.mirror(&set, index_range(start, stop, set.len()));
+                return Ok((set, ranks));
             }
             By::Score => (Bound::score(&args[1])?, Bound::score(&args[2])?),
             By::Member => (Bound::member(&args[1])?, Bound::member(&args[2])?),
         };
-        let onwards = if self.order == Order::Ascending { Ordering::Greater } else { Ordering::Less };
-        let is_after_start = |item: &&Scored| start.admits(item, onwards);
-        let is_before_stop = |item: &&Scored| stop.admits(item, onwards.reverse());
-        let all = self.order.of(db.sorted_set(&args[0])?);
-        let mut rest = all.clone().skip_while(|item| !is_after_start(item)).peekable();
-        // These checks also give Redis's result for a range of members whose scores differ.
-        let overlaps = all.clone().next_back().is_some_and(|last| is_after_start(&last))
-            && all.clone().next().is_some_and(|first| is_before_stop(&first))
-            && rest.peek().is_some_and(is_before_stop);
-        if !overlaps || self.offset < 0 {
-            return Ok(Vec::new());
+        let set = db.collection(&args[0], Kind::SortedSet)?;
+        if self.offset < 0 {
+            return Ok((set, 0..0));
         }
-        let count = usize::try_from(self.count).unwrap_or(usize::MAX);
-        Ok(rest.skip(magnitude(self.offset)).take_while(is_before_stop).take(count).collect())
+        let found = if self.by == By::Member && set.is_small() {
+            self.walk(&set, start, stop)
+        } else {
+            self.seek(&set, start, stop)
+        };
+        let count = found.len().min(usize::try_from(self.count).unwrap_or(usize::MAX));
+        let ranks = if count == 0 { 0..0 } else { self.order.mirror(&set, found.start..found.start + count) };
+        Ok((set, ranks))
+    }
+
+    /// Returns the positions between two bounds, in the query's order and after its offset.
+    fn seek(&self, set: &Collection<'_>, start: Bound<'_>, stop: Bound<'_>) -> Range<usize> {
+        let (low, high) = if self.order == Order::Ascending { (start, stop) } else { (stop, start) };
+        let found = self.order.mirror(set, low.rank_in(set, Ordering::Greater)..high.rank_in(set, Ordering::Less));
+        found.start.saturating_add(magnitude(self.offset))..found.end
+    }
+
+    /// Like [`Self::seek`], but also gives Redis's result for a range of members whose scores differ.
+    fn walk(&self, set: &Collection<'_>, start: Bound<'_>, stop: Bound<'_>) -> Range<usize> {
+        let onwards = if self.order == Order::Ascending { Ordering::Greater } else { Ordering::Less };
+        let is_after_start = |member: &Member| start.admits((member.score, &member.name), onwards);
+        let is_before_stop = |member: &Member| stop.admits((member.score, &member.name), onwards.reverse());
+        let all = self.order.read(set, 0..set.len());
+        let Some(first) = all.iter().position(is_after_start) else { return 0..0 };
+        if !all.last().is_some_and(is_after_start) || !is_before_stop(&all[0]) || !is_before_stop(&all[first]) {
+            return 0..0;
+        }
+        let from = first.saturating_add(magnitude(self.offset)).min(all.len());
+        from..from + all[from..].iter().take_while(|member| is_before_stop(member)).count()
     }
 }
 
 pub(super) fn list_range(db: &mut Database<'_>, args: &[Bytes], fixed: Option<(By, Order)>) -> Result<Reply, Error> {
     let query = Query::parse(&args[4..], fixed, true)?;
-    let found = query.run(db, &args[1..])?.into_iter();
+    let (set, ranks) = query.run(db, &args[1..])?;
+    let found = query.order.read(&set, ranks);
     Ok(if query.with_scores {
-        Reply::Pairs(found.map(|(member, score)| (Reply::Bulk(member.clone()), Reply::Double(*score))).collect())
+        Reply::Pairs(found.into_iter().map(|member| (Reply::Bulk(member.name), Reply::Double(member.score))).collect())
     } else {
-        Reply::Array(bulks(found.map(|(member, _)| member)))
+        Reply::Array(names(found))
     })
 }
 
 pub(super) fn count_range(db: &mut Database<'_>, args: &[Bytes], by: By) -> Result<Reply, Error> {
-    Ok(Reply::count(Query::new(by, Order::Ascending).run(db, &args[1..])?.len()))
+    let (_, ranks) = Query::new(by, Order::Ascending).run(db, &args[1..])?;
+    Ok(Reply::count(ranks.len()))
 }
 
 pub(super) fn zrangestore(db: &mut Database<'_>, args: &[Bytes]) -> Result<Reply, Error> {
-    let query = Query::parse(&args[5..], None, false)?;
-    let mut set: SortedSet = query.run(db, &args[2..])?.into_iter().cloned().collect();
-    if query.order == Order::Descending {
-        set.reverse();
-    }
-    let count = set.len();
-    db.put(&args[1], Object::SortedSet(set), Expiry::Never)?;
-    Ok(Reply::count(count))
+    let (set, ranks) = Query::parse(&args[5..], None, false)?.run(db, &args[2..])?;
+    let stored = db.new_collection(Kind::SortedSet, set.range(ranks.clone()));
+    db.put(&args[1], stored.into(), Expiry::Never)?;
+    Ok(Reply::count(ranks.len()))
 }
 
 pub(super) fn remove_range(db: &mut Database<'_>, args: &[Bytes], by: By) -> Result<Reply, Error> {
-    let found = Query::new(by, Order::Ascending).run(db, &args[1..])?;
-    let members: Vec<_> = found.into_iter().map(|(member, _)| member.clone()).collect();
-    remove_members(db, &args[1], &members).map(Reply::count)
-}
-
-/// Removes members, and returns the number of those that existed.
-pub(super) fn remove_members(db: &mut Database<'_>, key: &[u8], members: &[Bytes]) -> Result<usize, Error> {
-    let mut set = db.sorted_set(key)?.cloned().unwrap_or_default();
-    let removed = remove_names(&mut set, members);
-    if removed > 0 {
-        db.put(key, Object::SortedSet(set), Expiry::Keep)?;
+    let (mut set, ranks) = Query::new(by, Order::Ascending).run(db, &args[1..])?;
+    if !ranks.is_empty() {
+        set.remove_range(ranks.clone());
+        db.put_collection(&args[1], set)?;
     }
-    Ok(removed)
+    Ok(Reply::count(ranks.len()))
 }

@@ -131,7 +131,7 @@ fn the_leader_reads_the_cost_of_a_batch_from_its_code() {
     for (index, (steps, expected)) in cases.into_iter().enumerate() {
         let program = Program { code: batch(Resp2, steps).encode(), ..Program::default() };
         assert_eq!(Cost::of_program(&program), expected, "case {index}");
-        assert!(matches!(crate::evaluate_or_replace(&program, &Default::default()), Some(Ok(_))));
+        assert!(matches!(crate::evaluate_or_replace(&program, &Default::default(), []), Some(Ok(_))));
     }
 }
 

@@ -129,8 +129,8 @@ fn a_script_cannot_exceed_its_memory() {
 
 #[test]
 fn writes_beyond_a_log_entry_are_discarded() {
-    let script = "local s = ('x'):rep(1e6) for key = 1, 5 do redis.pcall('set', key, s) end return 1";
-    let (response, has_written) = run(Resp2, vec![eval(script)]);
+    let script = "local s = ('x'):rep(1e6) for i = 1, 5 do redis.pcall('set', KEYS[i], s) end return 1";
+    let (response, has_written) = run(Resp2, vec![command(&["EVAL", script, "5", "a", "b", "c", "d", "e"])]);
     assert!(response.starts_with("-ERR the command would write more than") && !has_written, "{response}");
 }
 

@@ -205,6 +205,7 @@ pub(crate) fn begin_strong(query: &StrongQuery) {
     let StrongQuery::Transact { transaction, .. } = query else { return };
     let change = |(index, operation): (usize, &Op), is_alternative| {
         let action = match operation {
+            _ if operation.key().is_reserved() => return None,
             Op::Get(_) => return None,
             Op::Put { .. } => "put",
             Op::Delete(_) => "delete",

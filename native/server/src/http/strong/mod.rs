@@ -2,6 +2,7 @@
 
 mod advance;
 mod charge;
+mod collection;
 mod conditions;
 mod delete;
 mod force;
@@ -31,6 +32,7 @@ use quorate_core::transaction::{
 use quorate_redis::object::has_own_size_limit;
 
 pub(crate) use self::advance::{ADVANCE, advance};
+pub(crate) use self::collection::{READ_PART, read_part, upload};
 use self::conditions::ReadCondition;
 pub(crate) use self::delete::{DELETE_ALL, delete_all};
 pub(crate) use self::force::force;

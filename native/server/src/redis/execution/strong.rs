@@ -10,8 +10,7 @@ use quorate_core::transaction::{
     Execution, Op, OpResult, Program, ResponsePayload, Revision, Snapshot, Stored, StrongError, StrongKey, StrongQuery,
     StrongResponse, Transaction, TransactionError, Watched,
 };
-use quorate_redis::object::Object;
-use quorate_redis::{Batch, Command, Step, Task};
+use quorate_redis::{Batch, Command, Step, Task, object};
 
 use super::group::Group;
 use crate::epoch;
@@ -24,8 +23,9 @@ use crate::security::tokens::Prefixes;
 
 /// The attempts of `WATCH` to find its keys without one that has just expired.
 const WATCH_ATTEMPTS: usize = 3;
-/// The attempts of a read-only script to find its keys on this node. The leader can lock them, so that they stop changing.
-const LOCAL_ATTEMPTS: usize = 4;
+/// The attempts of a read to find its pages, or the keys of its script, on this node. The leader can lock them, so that
+/// they stop changing.
+const LOCAL_ATTEMPTS: usize = 8;
 
 /// Executes a group atomically, and returns its responses. The group keeps its steps.
 pub(crate) async fn execute(
@@ -38,7 +38,7 @@ pub(crate) async fn execute(
     if let Some(value) = plain_set(&group.steps).filter(|value| value.len() <= string_bytes_max)
         && let Some(key) = keys.pop()
     {
-        let put = Op::Put { key, value: Object::String(value.clone()).encode(), ttl_ms: None };
+        let put = Op::Put { key, value: object::string(value.clone()), ttl_ms: None };
         service.strong(StrongQuery::Transact { name: None, transaction: Transaction::of(vec![put]) }).await?;
         return Ok(Bytes::from_static(b"+OK\r\n"));
     }
@@ -177,6 +177,8 @@ impl Values {
             wall: WallTime(epoch::now_ms()),
             items: items.collect(),
             has_watched_change,
+            // It only decides whether a batch would write.
+            allows_pages: true,
         }
     }
 

@@ -6,6 +6,7 @@ mod equivalence;
 mod eventual;
 mod generator;
 mod grammar;
+mod large;
 mod near_limits;
 
 use std::net::TcpStream;
@@ -54,6 +55,15 @@ fn random_commands_get_the_responses_of_redis() {
     node.cli(&["layout", "apply", "--strategy", "redis/=lww", "--yes"]).expect("a valid strategy");
     wait_until("the strategy applies", || super::eventual(node).run("SET k v XX") == "nil");
     comparison::run([port, eventual_port(node)], Target::Lww, seed.wrapping_add(1), count / 2);
+}
+
+#[test]
+fn collections_that_grow_beyond_one_value_and_shrink_get_the_responses_of_redis() {
+    let directory = tempfile::tempdir().expect("a directory");
+    let Some((_redis, port)) = start_redis(directory.path()) else { return };
+    let cluster = start(1, &[]);
+    let cycles = setting("QUORATE_REDIS_COMMANDS", 6_000).div_ceil(3_000);
+    large::run([port, strong_port(&cluster.nodes[0])], setting("QUORATE_SEED", 1), cycles);
 }
 
 #[test]

@@ -8,7 +8,7 @@ use super::super::client::{Client, Value};
 
 /// A part of each error that Redis does not have.
 const LIMITS: &[&str] = &[
-    "a collection holds at most",
+    "a field with its value, has at most",
     "string exceeds maximum",
     "key is too long",
     "a negative count may ask",
@@ -30,7 +30,7 @@ const SMALL_KEYS: [&str; 3] = ["a", "b", "c"];
 /// Eight values that fill the limit on reads.
 const LARGE_KEYS: &str = "big0 big1 big2 big3 big4 big5 big6 big7";
 /// The number of kinds of [`edge`] cases.
-const EDGES: u64 = 12;
+const EDGES: u64 = 13;
 
 /// A command, a script, or the commands from `MULTI` to `EXEC`.
 type Step = Vec<Vec<String>>;
@@ -43,7 +43,7 @@ fn numbered(count: u64) -> String {
     (0..count).map(|number| format!("n{number}")).collect::<Vec<_>>().join(" ")
 }
 
-/// Returns commands that reach a limit exactly, or exceed it if `extra` is 1.
+/// Returns commands that reach a limit exactly, or exceed it if `extra` is 1. The first two only make a collection large.
 fn edge(kind: u64, extra: u64) -> Vec<String> {
     let repeat = |text: &str, count: u64| text.repeat(count as usize);
     match kind {
@@ -65,6 +65,7 @@ fn edge(kind: u64, extra: u64) -> Vec<String> {
         ],
         9 => vec![format!("MGET{}", repeat(" big0", 3 + 5 * extra))],
         10 => vec![format!("EVAL return#('x'):rep({}) 0", MIB + 16 * MIB * extra)],
+        11 => vec![format!("HSET wide {} {}", repeat("f", 32_768 + extra), repeat("v", MIB)), "DEL wide".into()],
         _ => {
             vec![format!("EVAL redis.call('incr','a');return(redis.pcall('{}')) 0", ["ping", "dbsize"][extra as usize])]
         }

@@ -63,10 +63,10 @@ fn a_dry_run_names_the_keys_that_an_import_skips() {
         ("SETRANGE fits 99 x".into(), ["", ""]),
         ("SETRANGE long 100 x".into(), ["101 bytes"; 2]),
         (format!("SADD full {}", members(1_000)), ["", ""]),
-        (format!("SADD many {}", members(1_001)), ["1001 members"; 2]),
+        (format!("SADD many {}", members(1_001)), ["", "1001 members"]),
         (format!("SADD binary {}", "%ff".repeat(65_536)), ["", "stored form"]),
-        (format!("SADD wide {}", "x".repeat(65_537)), ["65536 bytes"; 2]),
-        (format!("HSET huge f {}", "x".repeat(4_200_000)), ["65536 bytes"; 2]),
+        (format!("SADD wide {}", "x".repeat(65_537)), ["", "65536 bytes"]),
+        (format!("HSET huge f {}", "x".repeat(4_200_000)), ["at most 1081344 bytes", "65536 bytes"]),
         (format!("SET {} v", "k".repeat(1_016)), ["", ""]),
         (format!("SET {} v", "k".repeat(1_017)), ["1024 bytes"; 2]),
         ("XADD stream * f v".into(), ["type stream"; 2]),
@@ -111,6 +111,21 @@ fn a_repeated_import_keeps_what_clients_have_written() {
         let found =
             ["GET n", "GET text", "HGET h f", "SCARD s", "TTL lease"].map(|read| run(port, &[read]).to_string());
         assert_eq!(found, ["\"150\"", "\"new\"", "\"new\"", ":2", ":-1"], "{flags:?}");
+    }
+}
+
+#[test]
+fn large_collections_are_imported_whole_and_once() {
+    let Some(redis) = Redis::start(&[]) else { return };
+    let cluster = start(1, &[]);
+    let calls = "r('HSET','h',i,i)r('SADD','s','m'..i)r('LPUSH','l',i)r('ZADD','z',i/7,-i)";
+    redis.run(&[&format!("EVAL local%20r=redis.call%20for%20i=1,5000%20do%20{calls}end 0")]);
+    check(import(&cluster.nodes[0], &redis.url(), &[]), 0, &["4 keys imported"]);
+    let repeated = check(import(&cluster.nodes[0], &redis.url(), &[]), 0, &["4 keys "]);
+    assert!(!repeated.contains("differ"), "{repeated}");
+    let [(_, port), _] = keyspaces(&cluster.nodes[0]);
+    for read in ["HLEN h", "HGET h 4321", "SISMEMBER s m4321", "SCARD s", "LRANGE l 0 -1", "ZRANGE z 0 -1"] {
+        assert_eq!(run(port, &[read]), redis.run(&[read]), "{read}");
     }
 }
 

@@ -107,7 +107,7 @@ impl KeyCommand {
     pub(super) fn snapshot(&self, reads: &Reads, now_ms: u64) -> Snapshot {
         let item = |key| reads.item(key, now_ms).and_then(|item| Some((strong_key(key)?, item)));
         let items = self.read_keys().iter().filter_map(item).collect();
-        Snapshot { clock_ms: now_ms, wall: WallTime(now_ms), items, has_watched_change: false }
+        Snapshot { clock_ms: now_ms, wall: WallTime(now_ms), items, ..Snapshot::default() }
     }
 
     /// Returns true if it reads too many keys, or too large collections, to evaluate it on the connection's thread.
