@@ -161,6 +161,21 @@ test("the longest list is paged and filtered, on a phone", async (context) => {
   assert.equal(await strong("LRANGE", "jobs", "0", "-1"), array("new", ...items.with(500, "new").slice(0, -1)));
 });
 
+test("a large collection is read page by page, and follows its changes", async () => {
+  const members = Array.from({ length: 5000 }, (_, rank) => [String(rank), `player-${rank}`]);
+  await strong("ZADD", "scores", ...members.flat());
+  await openKey("scores");
+  await shows("A Redis sorted set of 5,000 members");
+  await button("Next").click();
+  await shows("player-39", ".key-preview");
+  await button("Last").click();
+  await shows("player-4999", ".key-preview");
+  await strong("ZADD", "scores", "9000", "player-1");
+  await shows("9000", ".key-preview");
+  await assertAccessible(page);
+  assert.equal(await button("Save").count(), 0);
+});
+
 test("a malformed collection of an earlier release is explained", async () => {
   const keys = [{ key: "redis/0/broken", value_base64: btoa("*1\r\n$5\r\npremium\r\n"), content_type: "application/x-redis-list", revision: 1, created_revision: 1 }];
   await page.route(/strong\/list.*broken/, (route) => route.fulfill({ json: { revision: 1, keys, next: null } }));

@@ -5,6 +5,7 @@ pub(super) mod dialog;
 pub(super) mod element_table;
 pub(super) mod fields;
 pub(super) mod files;
+pub(super) mod large_collection;
 pub(super) mod merge_form;
 pub(super) mod pane;
 pub(super) mod prompts;

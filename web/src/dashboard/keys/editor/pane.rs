@@ -5,6 +5,7 @@ use yew::prelude::*;
 
 use super::crdt::CrdtEditor;
 use super::fields::Editor;
+use super::large_collection::LargeCollection;
 use super::siblings::{Siblings, facts};
 use super::{files, prompts};
 use crate::dashboard::keys::inspector::compare::{Compare, Side};
@@ -38,7 +39,7 @@ impl Pane<'_> {
     pub(crate) fn view(&self) -> Html {
         let state = self.state;
         let list = Route::Keys(KeysRoute { key: None, ..self.list.clone() });
-        let draft = state.draft().filter(|_| !self.is_denied());
+        let draft = state.draft().filter(|draft| !self.is_denied() && draft.value.large_collection().is_none());
         let is_crdt = state.current.as_ref().is_some_and(|current| current.crdt_type().is_some());
         html! {<>
             <a class="key-back" href={list.href()}>{"← All keys"}</a>
@@ -49,7 +50,7 @@ impl Pane<'_> {
             {self.read_notice()}
             if !self.is_denied() {
                 {self.stored(draft.is_some())}
-                {draft.as_ref().map_or_else(|| self.crdt_editor(), |draft| Some(self.editor(draft)))}
+                {draft.as_ref().map_or_else(|| self.large_collection().or_else(|| self.crdt_editor()), |draft| Some(self.editor(draft)))}
                 {self.buttons(draft.as_ref())}
                 <div class="key-outcome" tabindex="-1">
                     {self.write_notice()}
@@ -188,6 +189,15 @@ impl Pane<'_> {
                 <span class="key-note">{"These CRDTs merge concurrent changes. The first change creates the key."}</span>
             </div>
         }
+    }
+
+    fn large_collection(&self) -> Option<Html> {
+        let root = self.state.current.as_ref()?.versions.first()?.value.clone();
+        let kind = root.large_collection()?;
+        let name = self.state.name.key.clone();
+        Some(
+            html! { <LargeCollection key={name.clone()} session={self.session.clone()} name={name.clone()} {kind} {root} /> },
+        )
     }
 
     /// Renders the editor of a CRDT, or of the TTL of siblings.

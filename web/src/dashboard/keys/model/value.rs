@@ -7,6 +7,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use quorate_api::{CrdtType, StoredValue};
 use quorate_collection::{Element, Kind, decode, encode_score};
+use quorate_core::transaction::ROOT_TYPE_PREFIX;
 
 use super::escape::quoted;
 use crate::text::format;
@@ -60,18 +61,15 @@ impl Value {
         Kind::of(&self.content_type)
     }
 
+    /// Returns the type of the large Redis collection whose root this is.
+    pub(crate) fn large_collection(&self) -> Option<Kind> {
+        kind_of_root(&self.content_type)
+    }
+
     /// Returns a line of text for each element of a valid Redis collection.
     pub(crate) fn element_lines(&self) -> Option<String> {
         let kind = self.collection()?;
-        let line = |element: Element<'_>| {
-            let name = visible(&quoted(element.name));
-            match kind {
-                Kind::Hash => format!("{name}: {}\n", visible(&quoted(element.value))),
-                Kind::SortedSet => format!("{name}: {}\n", score_text(element.score)),
-                Kind::Set | Kind::List => name + "\n",
-            }
-        };
-        Some(decode(kind, &self.bytes).ok()?.into_iter().map(line).collect())
+        Some(decode(kind, &self.bytes).ok()?.into_iter().map(|element| element_line(kind, element)).collect())
     }
 
     /// Returns the bytes in Base64.
@@ -131,6 +129,20 @@ impl Value {
     }
 }
 
+fn kind_of_root(content_type: &str) -> Option<Kind> {
+    Kind::of_redis_name(content_type.strip_prefix(ROOT_TYPE_PREFIX)?)
+}
+
+/// Returns an element of a collection as a line of text.
+pub(crate) fn element_line(kind: Kind, element: Element<'_>) -> String {
+    let name = visible(&quoted(element.name));
+    match kind {
+        Kind::Hash => format!("{name}: {}\n", visible(&quoted(element.value))),
+        Kind::SortedSet => format!("{name}: {}\n", score_text(element.score)),
+        Kind::Set | Kind::List => name + "\n",
+    }
+}
+
 /// Returns bytes as text, unless they are binary.
 pub(crate) fn as_text(bytes: &[u8]) -> Option<&str> {
     let is_binary = |byte: &u8| *byte < b' ' && !matches!(byte, b'\t' | b'\n' | b'\r');
@@ -148,7 +160,7 @@ fn essence(content_type: &str) -> &str {
 
 /// Abbreviates a content type for a list.
 pub(crate) fn type_label(content_type: &str) -> &str {
-    if let Some(kind) = Kind::of(content_type) {
+    if let Some(kind) = Kind::of(content_type).or_else(|| kind_of_root(content_type)) {
         return kind.name();
     }
     match essence(content_type) {
