@@ -247,6 +247,11 @@ impl Broadcast {
         Ok(id)
     }
 
+    /// Ends an outgoing query without a result, which frees its slot.
+    pub(crate) fn cancel_query(&mut self, id: QueryId) {
+        self.outgoing_queries.cancel(id);
+    }
+
     /// Replies to an incoming query. Does nothing if the query has timed out or already has a reply.
     ///
     /// # Errors

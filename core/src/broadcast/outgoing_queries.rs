@@ -94,6 +94,10 @@ impl OutgoingQueries {
         self.by_id.insert(waiting.query.id, waiting);
     }
 
+    pub(super) fn cancel(&mut self, id: QueryId) {
+        self.by_id.remove(&id);
+    }
+
     /// Records a reply. Ignores late, duplicate and unsolicited replies.
     pub(super) fn on_reply(&mut self, now: Time, from: &NodeId, id: QueryId, reply: Reply) {
         if let Some(waiting) = self.by_id.get_mut(&id)

@@ -96,6 +96,11 @@ pub enum Input {
         /// The query and its target members.
         request: QueryRequest,
     },
+    /// Nobody waits for these queries of this node any more. They end without a result.
+    CancelQueries {
+        /// The query ids.
+        ids: Vec<QueryId>,
+    },
     /// The application's response to a query that it received as [`Notification::Query`]. Confirmed by
     /// [`Output::Responded`].
     Respond {

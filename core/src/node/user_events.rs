@@ -86,6 +86,10 @@ impl UserEvents {
         execute(context, effects);
     }
 
+    pub(super) fn cancel_queries(&mut self, ids: &[QueryId]) {
+        ids.iter().for_each(|id| self.broadcast.cancel_query(*id));
+    }
+
     /// Sends the application's response to a query.
     pub(super) fn respond(
         &mut self,

@@ -56,6 +56,7 @@ impl<S: Storage> Node<S> {
                 self.user_events.set_health(self.health());
                 self.user_events.send_query(&mut self.context, &self.membership, token, request);
             }
+            Input::CancelQueries { ids } => self.user_events.cancel_queries(&ids),
             Input::Respond { token, requester, id, payload } => {
                 self.user_events.respond(context, token, &requester, id, payload);
             }

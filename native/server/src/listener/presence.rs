@@ -3,6 +3,8 @@
 //! A client gives up by closing its connection. One that only closes its sending side, as `nc` does, looks the same, but
 //! does so as soon as it has sent its request. So a close counts only if the client has waited before it: for a write that
 //! this node is executing, or for a request that was still in the socket.
+//!
+//! Certainty takes a probe: a client that has gone responds to any byte with a reset. Requests that wait for long send one.
 
 use std::collections::VecDeque;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -30,12 +32,17 @@ pub(crate) struct Presence {
     state: Mutex<State>,
     /// Notified when a write begins.
     writing: Notify,
+    /// Notified when the client closes its side, and when it resets the connection.
+    leaving: Notify,
+    /// True if a request waits for a reset, and nothing was sent since.
+    needs_probe: AtomicBool,
 }
 
 #[derive(Debug)]
 struct State {
     opened_at: Instant,
     has_closed: bool,
+    has_reset: bool,
     /// The time at which the first bytes since the last response were read.
     request_began: Option<Instant>,
     /// The time at which the previous request began, whose pipeline may still be executing.
@@ -79,12 +86,55 @@ impl Presence {
         let state = State {
             opened_at: now,
             has_closed: false,
+            has_reset: false,
             request_began: None,
             previous_began: now,
             writes: VecDeque::new(),
             backlog_read_at: now,
         };
-        Arc::new(Self { has_given_up: AtomicBool::new(false), state: Mutex::new(state), writing: Notify::new() })
+        let (has_given_up, writing, leaving, needs_probe) = Default::default();
+        Arc::new(Self { has_given_up, state: Mutex::new(state), writing, leaving, needs_probe })
+    }
+
+    /// Returns the client of the calling task. Without one, it is a client that never leaves.
+    pub(crate) fn current() -> Arc<Self> {
+        CURRENT.try_with(Arc::clone).unwrap_or_else(|_| Self::new())
+    }
+
+    /// Returns once the client has closed at least its sending side.
+    pub(crate) async fn until_closed(&self) {
+        self.until(|state| state.has_closed).await;
+    }
+
+    /// Returns once the client has certainly gone. That shows only if something is sent after its close.
+    pub(crate) async fn until_reset(&self) {
+        self.until(|state| state.has_reset).await;
+    }
+
+    /// Like [`Self::until_reset`], for a request whose response has not begun. The protocol sends the probe.
+    pub(crate) async fn until_gone(&self) {
+        self.until_closed().await;
+        self.needs_probe.store(true, Ordering::Relaxed);
+        self.until_reset().await;
+    }
+
+    /// Returns true if the protocol must send the first byte of the next response ahead.
+    pub(crate) fn needs_probe(&self) -> bool {
+        self.needs_probe.load(Ordering::Relaxed)
+    }
+
+    pub(crate) fn note_probe(&self) {
+        self.needs_probe.store(false, Ordering::Relaxed);
+    }
+
+    async fn until(&self, is_reached: fn(&State) -> bool) {
+        loop {
+            let changed = self.leaving.notified();
+            if is_reached(&locked(&self.state)) {
+                return;
+            }
+            changed.await;
+        }
     }
 
     /// Runs a connection with this as the current presence.
@@ -154,9 +204,15 @@ impl Presence {
         }
         let waited = state.oldest_write().map(|began| began.max(state.backlog_read_at).elapsed());
         drop(state);
+        self.leaving.notify_waiters();
         if waited >= Some(WRITE_LEASE) || silence() >= Some(SILENCE_MIN) {
             self.has_given_up.store(true, Ordering::Release);
             DEPARTURES.fetch_add(1, Ordering::Release);
         }
+    }
+
+    pub(super) fn note_reset(&self) {
+        locked(&self.state).has_reset = true;
+        self.leaving.notify_waiters();
     }
 }

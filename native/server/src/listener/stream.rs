@@ -96,14 +96,17 @@ impl ClientStream {
         &self.0.socket
     }
 
-    /// Returns a future that waits for the client's close, and records it. It keeps the socket open, and must run on the
-    /// task that reads this stream.
+    /// Returns a future that records the client's close, and then its reset. It keeps the socket open, and must run on
+    /// the task that reads this stream.
     pub(super) fn watch(&self, memory: Arc<Memory>) -> impl Future<Output = ()> + use<> {
         let shared = self.0.clone();
         async move {
             tokio::select! {
                 () = closed(&shared.socket) => shared.note_close(),
                 never = shared.reveal_close(&memory) => match never {},
+            }
+            if shared.socket.ready(Interest::ERROR).await.is_ok() {
+                shared.presence.note_reset();
             }
         }
     }

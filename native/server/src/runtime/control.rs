@@ -261,6 +261,10 @@ impl Machine for ControlMachine {
                 self.starting_queries.insert(token, outcome);
                 self.step(now, Input::Query { token, request: starting_queries })
             }
+            ControlInput::CancelAbandonedQueries => {
+                let ids = self.queries.extract_if(|_, caller| caller.is_closed()).map(|(id, _)| id).collect();
+                self.step(now, Input::CancelQueries { ids })
+            }
             ControlInput::Respond { to, id, payload } => {
                 let token = self.new_token();
                 self.step(now, Input::Respond { token, requester: to, id, payload })

@@ -56,6 +56,8 @@ pub(super) enum ControlInput {
     Fire { name: EventName, payload: Bytes, outcome: oneshot::Sender<Result<EventTimestamp, BroadcastSendError>> },
     /// A user query to members. `outcome` receives their responses.
     Query { request: QueryRequest, outcome: oneshot::Sender<Result<QueryResult, BroadcastSendError>> },
+    /// The caller of a query has stopped waiting.
+    CancelAbandonedQueries,
     /// The response of an application to a query from `to`.
     Respond { to: NodeId, id: QueryId, payload: Bytes },
     /// The application has failed to respond to a query.

@@ -418,6 +418,12 @@ impl Runtime {
         call(&self.control, |outcome| ControlInput::Query { request, outcome }).await
     }
 
+    /// Ends the queries whose callers no longer wait.
+    pub(crate) async fn cancel_abandoned_queries(&self) {
+        // This fails only if the node is stopping.
+        let _ = self.control.send(ControlInput::CancelAbandonedQueries).await;
+    }
+
     /// Subscribes to user events. Returns the buffered events in timestamp order, and a receiver for new ones. An event
     /// that arrives concurrently may appear in both. A receiver that lags too far gets an error.
     ///

@@ -1,6 +1,7 @@
 //! One server process: its settings, signals and limits.
 
 pub(super) mod check;
+pub(super) mod departures;
 pub(super) mod limits;
 pub(super) mod ranges;
 pub(super) mod reload;

@@ -27,6 +27,7 @@ use tokio::time::{Instant, timeout_at};
 
 use crate::http::App;
 use crate::http::common::convert::strings;
+use crate::http::common::departure::unless_gone;
 use crate::http::common::error::ApiError;
 use crate::http::common::event_source::event_stream;
 use crate::http::common::json_body::Form;
@@ -41,7 +42,7 @@ const EVENT_BODY_BYTES_MAX: usize = 64 * 1_024;
 const QUERY_BODY_BYTES_MAX: usize = 256 * 1_024;
 /// The default time that a query waits for responses.
 const QUERY_TIMEOUT_MS: u64 = 5_000;
-/// The idle time after which a keep-alive is sent, to detect disconnected clients.
+/// The idle time after which a keep-alive is sent, so that proxies keep the connection.
 const KEEP_ALIVE_INTERVAL: Duration = Duration::from_secs(10);
 /// The keep-alive: an empty comment.
 const KEEP_ALIVE: &str = ":\n\n";
@@ -82,7 +83,11 @@ pub(crate) async fn send_query(State(app): State<Arc<App>>, request: Request) ->
     };
     let timeout = Duration::from_millis(timeout_ms.unwrap_or(QUERY_TIMEOUT_MS));
     let request = quorate_core::broadcast::QueryRequest { name: name.clone(), payload: bytes_of(payload), timeout, to };
-    let result = app.runtime.send_query(request).await.ok_or_else(ApiError::interrupted)??;
+    let result = unless_gone(app.runtime.send_query(request)).await;
+    if result.is_err() {
+        app.runtime.cancel_abandoned_queries().await;
+    }
+    let result = result?.ok_or_else(ApiError::interrupted)??;
     let replies = result.replies.into_iter().map(|(node, reply)| (node.into(), query_reply(reply))).collect();
     Ok(response::json(&QueryResponse { name: name.into(), replies, missing: strings(result.missing) }))
 }

@@ -3,6 +3,7 @@
 pub(super) mod body;
 pub(super) mod content_encoding;
 pub(super) mod convert;
+pub(super) mod departure;
 pub(super) mod error;
 pub(super) mod event_source;
 pub(super) mod json_body;

@@ -24,6 +24,7 @@ use crate::http::common::response;
 use crate::http::middleware::access::{check_prefix, presented_token};
 use crate::http::spec::route::{Kind, LIMIT, PREFIX, Parameter};
 use crate::limits::{FEED_READS_MAX, FEED_WAIT_MAX};
+use crate::listener::Presence;
 use crate::memory::{Account, READ_COPIES};
 use crate::security::tokens::Token;
 
@@ -92,7 +93,7 @@ fn entry(found: &ListedKey) -> FeedEntry<'_> {
 }
 
 impl App {
-    /// Returns the first changes, or none once the time is up or the node stops.
+    /// Returns the first changes, or none once the time is up, the client has gone or the node stops.
     async fn await_changes(
         self: &Arc<Self>,
         since: &Cursor,
@@ -103,6 +104,8 @@ impl App {
         let _slot = self.strong_watchers.slot()?;
         let (mut expired, mut stopping) = (pin!(sleep(wait)), pin!(self.until_stopping()));
         let mut revoked = pin!(self.until_revoked(token));
+        let client = Presence::current();
+        let mut gone = pin!(client.until_gone());
         // Before the first read, so that no change falls between the two.
         let mut tail = self.feed_tail.subscribe(self);
         let mut changes = self.read_changes(Some(since), filter).await?;
@@ -115,6 +118,7 @@ impl App {
                 () = &mut revoked => return Err(ApiError::unauthenticated("the token was revoked or changed")),
                 () = &mut expired => break,
                 () = &mut stopping => break,
+                () = &mut gone => break,
                 () = async { if is_idle { tail.until_changed(&mut changes.cursor, filter.prefix).await } } => {}
             }
             let next = self.read_changes(Some(&changes.cursor), filter).await?;

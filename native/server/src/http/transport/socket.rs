@@ -12,7 +12,7 @@ use tokio::time::Instant;
 
 use crate::http::common::error::ApiError;
 use crate::limits::HEAD_BYTES_MAX;
-use crate::listener::Activity;
+use crate::listener::{Activity, Presence};
 use crate::memory::{Charge, Pool};
 use crate::security::tls::Duplex;
 
@@ -22,6 +22,8 @@ const SMALL_READ_BYTES: usize = 8_000;
 const GROWN_BYTES: usize = 2 * HEAD_BYTES_MAX;
 /// The largest response whose head and body are copied into one buffer.
 const JOINED_BYTES_MAX: usize = 1_536;
+/// The first byte of every response. It can be sent before the response is known, to find out if the client has gone.
+const PROBE: &[u8] = b"H";
 
 /// A request, from its head to the end of its response.
 pub(crate) struct Busy(Arc<Mutex<Activity>>);
@@ -59,11 +61,30 @@ pub(crate) struct Watched {
     buffers: Arc<Pool>,
     /// The pending request for a larger buffer, which a long head needs.
     growing: Option<BoxFuture<'static, Option<Charge>>>,
+    presence: Arc<Presence>,
+    /// True if the first byte of the next response was sent as a [`PROBE`].
+    is_ahead: bool,
 }
 
 impl Watched {
     pub(crate) fn new(stream: Box<dyn Duplex>, activity: Arc<Mutex<Activity>>, buffers: Arc<Pool>) -> Self {
-        Self { stream, activity, buffers, growing: None }
+        Self { stream, activity, buffers, growing: None, presence: Presence::current(), is_ahead: false }
+    }
+
+    /// Prepares a write of hyper. Returns true if its first byte has been sent already.
+    fn begin_write(&mut self) -> bool {
+        // Any write serves as a probe, and a later one could fall into the middle of a response.
+        self.presence.note_probe();
+        std::mem::take(&mut self.is_ahead)
+    }
+
+    /// Sends a probe if one is needed, and flushes. hyper flushes only when it has written all that it holds, so its next
+    /// write begins the response.
+    fn poll_probe_and_flush(&mut self, context: &mut Context<'_>) -> Poll<io::Result<()>> {
+        if self.presence.needs_probe() && !self.is_ahead {
+            self.is_ahead = ready!(Pin::new(&mut self.stream).poll_write(context, PROBE))? > 0;
+        }
+        Pin::new(&mut self.stream).poll_flush(context)
     }
 
     /// Returns the maximum size of the next read, or 0 if the head is too long. A body can pass through a small buffer,
@@ -142,6 +163,9 @@ impl AsyncRead for Watched {
 
 impl AsyncWrite for Watched {
     fn poll_write(mut self: Pin<&mut Self>, context: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
+        if self.begin_write() {
+            return Poll::Ready(Ok(PROBE.len()));
+        }
         let written = Pin::new(&mut self.stream).poll_write(context, bytes);
         self.note_write(&written);
         written
@@ -152,6 +176,9 @@ impl AsyncWrite for Watched {
         context: &mut Context<'_>,
         parts: &[io::IoSlice<'_>],
     ) -> Poll<io::Result<usize>> {
+        if self.begin_write() {
+            return Poll::Ready(Ok(PROBE.len()));
+        }
         // Writing one buffer is faster than a vectored write.
         if parts.len() > 1 && parts.iter().map(|part| part.len()).sum::<usize>() <= JOINED_BYTES_MAX {
             let mut joined = io::Cursor::new([0; JOINED_BYTES_MAX]);
@@ -169,7 +196,7 @@ impl AsyncWrite for Watched {
 
     fn poll_flush(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
         // TLS buffers writes, and blocks here instead.
-        let flushed = Pin::new(&mut self.stream).poll_flush(context);
+        let flushed = self.poll_probe_and_flush(context);
         match flushed {
             Poll::Pending => self.note_write(&Poll::Pending),
             Poll::Ready(_) => locked(&self.activity).blocked.write = false,

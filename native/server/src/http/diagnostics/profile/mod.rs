@@ -14,6 +14,7 @@ use tokio::task::spawn_blocking;
 use tokio::time::sleep;
 
 use crate::http::App;
+use crate::http::common::departure::unless_gone;
 use crate::http::common::error::ApiError;
 use crate::http::common::query::Query;
 use crate::http::common::response;
@@ -44,7 +45,7 @@ pub(crate) async fn profile(State(app): State<Arc<App>>, request: Request) -> Re
         app.profiling.try_lock().map_err(|_| ApiError::conflict("another profile is in progress: retry later"))?;
     let profiler = ProfilerGuardBuilder::default().frequency(FREQUENCY_HZ).blocklist(&NOT_WALKED).build();
     let profiler = profiler.map_err(|error| failed(&error))?;
-    sleep(Duration::from_secs(seconds)).await;
+    unless_gone(sleep(Duration::from_secs(seconds))).await?;
     // Symbolisation is slow.
     let encoded = spawn_blocking(move || encoded(&profiler)).await.map_err(|error| failed(&error))??;
     Ok(response::typed("application/octet-stream", encoded))
