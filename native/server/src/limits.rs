@@ -37,6 +37,10 @@ pub const BODY_TIMEOUT: Duration = Duration::from_secs(60);
 /// Idle timeout of a client connection. It exceeds those of load balancers (at most 600 s), so that they never send a
 /// request on a closing connection.
 pub const IDLE_MAX: Duration = Duration::from_secs(650);
+/// Longest time for which a closing connection discards input, so that its client receives the last response.
+pub const LINGER_MAX: Duration = Duration::from_secs(30);
+/// The silence that ends it earlier.
+pub const LINGER_SILENCE_MAX: Duration = Duration::from_secs(5);
 /// Longest idempotency key, in bytes.
 pub const IDEMPOTENCY_KEY_BYTES_MAX: usize = 255;
 /// Most operations in a batch request.

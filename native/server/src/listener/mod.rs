@@ -3,6 +3,7 @@
 
 mod activity;
 mod close;
+mod linger;
 mod presence;
 mod stream;
 #[cfg(all(test, target_os = "linux"))]
@@ -55,7 +56,7 @@ pub(crate) struct Connection {
     pub(crate) address: SocketAddr,
     pub(crate) local_address: SocketAddr,
     /// Its slot under the connection limit.
-    pub(crate) permit: OwnedSemaphorePermit,
+    pub(crate) permit: Arc<OwnedSemaphorePermit>,
     pub(crate) ends: Ends,
 }
 
@@ -108,21 +109,12 @@ impl Listener {
                         (self.tls.clone(), needs_tls.clone(), serve.clone(), open.clone());
                     let presence = Presence::new();
                     let stream = ClientStream::new(stream, presence.clone());
-                    // The set polls its one future only when that was woken, and not for each request.
-                    let mut watching = FuturesUnordered::from_iter([stream.watch(self.memory())]);
-                    let task = async move {
-                        let mut task = pin!(async move {
-                            let Some(accepted) = establish(stream, tls, &needs_tls, &mut ends).await else { return };
-                            serve(Connection { accepted, address, local_address, permit, ends }).await;
-                        });
-                        tokio::select! {
-                            // The protocol reads first, so that only what it leaves is read ahead.
-                            biased;
-                            () = &mut task => return,
-                            _ = watching.next() => {}
-                        }
-                        task.await;
-                    };
+                    let permit = Arc::new(permit);
+                    let attendant = Attendant { stream: stream.share(), _permit: permit.clone(), ends: ends.clone() };
+                    let task = attendant.attend(move || async move {
+                        let Some(accepted) = establish(stream, tls, &needs_tls, &mut ends).await else { return };
+                        serve(Connection { accepted, address, local_address, permit, ends }).await;
+                    });
                     tokio::spawn(Account::new(self.memory()).scope(presence.scope(task)).map(|()| drop(open)));
                 }
                 Err(error) => {
@@ -143,6 +135,34 @@ impl Listener {
                 return permit.expect("the semaphore is never closed");
             }
             self.crowded.notify_waiters();
+        }
+    }
+}
+
+/// The part of a connection that stays with the listener while a protocol serves it.
+struct Attendant {
+    stream: ClientStream,
+    _permit: Arc<OwnedSemaphorePermit>,
+    ends: Ends,
+}
+
+impl Attendant {
+    /// Runs the protocol while it watches the client, and then closes the connection. It takes a closure, because a future
+    /// that is passed in would take its space twice.
+    async fn attend<F: Future<Output = ()>>(self, protocol: impl FnOnce() -> F) {
+        {
+            // The set polls its one future only when that was woken, and not for each request.
+            let mut watching = FuturesUnordered::from_iter([self.stream.watch(self.ends.memory.clone())]);
+            let mut protocol = pin!(protocol());
+            tokio::select! {
+                // The protocol reads first, so that only what it leaves is read ahead.
+                biased;
+                () = &mut protocol => {}
+                _ = watching.next() => protocol.await,
+            }
+        }
+        if let Some(socket) = self.stream.into_shut_down() {
+            linger::linger(socket, self.ends).await;
         }
     }
 }
@@ -176,6 +196,7 @@ async fn establish(stream: ClientStream, tls: Option<Tls>, needs_tls: &[u8], end
 }
 
 /// The signals that close a connection early.
+#[derive(Clone)]
 pub(crate) struct Ends {
     pub(crate) stop: watch::Receiver<bool>,
     pub(crate) crowded: Arc<Notify>,

@@ -6,6 +6,7 @@ use std::convert::Infallible;
 use std::io::{self, IoSlice};
 use std::net::Shutdown;
 use std::pin::Pin;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 use std::task::{Context, Poll, ready};
 use std::time::Instant;
@@ -33,6 +34,8 @@ struct Shared {
     presence: Arc<Presence>,
     /// What was read ahead of the protocol.
     backlog: Mutex<VecDeque<Bytes>>,
+    /// True once the protocol has sent its last response.
+    is_shut_down: AtomicBool,
 }
 
 impl Shared {
@@ -84,12 +87,23 @@ impl Shared {
 
 impl ClientStream {
     pub(super) fn new(socket: TcpStream, presence: Arc<Presence>) -> Self {
-        let shared = Shared { socket, presence, backlog: Mutex::default() };
+        let shared = Shared { socket, presence, backlog: Mutex::default(), is_shut_down: AtomicBool::new(false) };
         // The runtime reads a new socket before it has polled it for a close.
         if TcpInfo::of(&shared.socket).is_some_and(|info| info.is_closed) {
             shared.note_close();
         }
         Self(Arc::new(shared))
+    }
+
+    /// Returns another handle of the same socket.
+    pub(super) fn share(&self) -> Self {
+        Self(self.0.clone())
+    }
+
+    /// Returns the socket if the protocol has shut it down in order, and nothing else uses it.
+    pub(super) fn into_shut_down(self) -> Option<TcpStream> {
+        let Shared { socket, is_shut_down, .. } = Arc::into_inner(self.0)?;
+        is_shut_down.into_inner().then_some(socket)
     }
 
     pub(super) fn socket(&self) -> &TcpStream {
@@ -197,6 +211,7 @@ impl AsyncWrite for ClientStream {
     }
 
     fn poll_shutdown(self: Pin<&mut Self>, _: &mut Context<'_>) -> Poll<io::Result<()>> {
+        self.0.is_shut_down.store(true, Ordering::Relaxed);
         Poll::Ready(socket2::SockRef::from(self.socket()).shutdown(Shutdown::Write))
     }
 }

@@ -72,6 +72,11 @@ fn request_rows() -> Vec<Row> {
         ("Time to send the headers", seconds(server::HEAD_TIMEOUT), CLOSED),
         ("Delay of a body behind 32 KiB/s", seconds(server::BODY_TIMEOUT), "`408`"),
         ("Idle time of a connection", seconds(server::IDLE_MAX), CLOSED),
+        (
+            "Sending on after an error that closes the connection",
+            format!("{}, with pauses of {}", seconds(server::LINGER_MAX), seconds(server::LINGER_SILENCE_MAX)),
+            "the connection is reset",
+        ),
         ("`timeout_ms`", seconds(core::TIMEOUT_MAX), INVALID),
         ("Key, or prefix of keys", size(core::KEY_BYTES_MAX), INVALID),
         (

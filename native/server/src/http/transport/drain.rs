@@ -1,5 +1,4 @@
-//! Drains request bodies that were dropped unread. A client that is still sending would otherwise see a broken
-//! connection instead of the response.
+//! Drains request bodies that were dropped unread. That keeps the connection usable for the next request.
 
 use std::pin::Pin;
 use std::task::{Context, Poll, ready};

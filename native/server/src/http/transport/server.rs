@@ -101,7 +101,7 @@ impl Server {
         let memory = self.0.memory();
         let announcing = tokio::spawn(async move { memory.announce_shortages().await });
         let serve = move |Connection { accepted, address, permit, ends, .. }| {
-            serve(accepted, Addressed(routes, address), ConnectionPermit(Arc::new(permit)), ends)
+            serve(accepted, Addressed(routes, address), ConnectionPermit(permit), ends)
         };
         self.0.run(needs_tls(), stop, serve).await;
         announcing.abort();

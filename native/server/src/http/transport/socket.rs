@@ -5,6 +5,7 @@ use std::pin::Pin;
 use std::sync::{Arc, Mutex};
 use std::task::{Context, Poll, ready};
 
+use bytes::{Buf as _, Bytes};
 use futures_util::future::BoxFuture;
 use quorate_storage::locked;
 use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, ReadBuf};
@@ -64,11 +65,14 @@ pub(crate) struct Watched {
     presence: Arc<Presence>,
     /// True if the first byte of the next response was sent as a [`PROBE`].
     is_ahead: bool,
+    /// The unsent part of the response to a head that is too long.
+    rejection: Option<Bytes>,
 }
 
 impl Watched {
     pub(crate) fn new(stream: Box<dyn Duplex>, activity: Arc<Mutex<Activity>>, buffers: Arc<Pool>) -> Self {
-        Self { stream, activity, buffers, growing: None, presence: Presence::current(), is_ahead: false }
+        let presence = Presence::current();
+        Self { stream, activity, buffers, growing: None, presence, is_ahead: false, rejection: None }
     }
 
     /// Prepares a write of hyper. Returns true if its first byte has been sent already.
@@ -105,18 +109,17 @@ impl Watched {
         Poll::Ready(bytes_max.saturating_sub(activity.head_bytes))
     }
 
-    /// Rejects a head that is too long. hyper's own response would not name the limit.
-    fn reject_head(&mut self, context: &mut Context<'_>) -> io::Error {
-        let body = ApiError::head_too_large().text();
-        let response = format!(
-            "HTTP/1.1 431 Request Header Fields Too Large\r\ncontent-type: application/json\r\ncontent-length: {}\r\n\
-             connection: close\r\n\r\n{body}",
-            body.len()
-        );
-        // The connection closes whether or not the client receives the response.
-        let _ = Pin::new(&mut self.stream).poll_write(context, response.as_bytes());
-        let _ = Pin::new(&mut self.stream).poll_flush(context);
-        io::Error::other("the request head is too long")
+    /// Rejects a head that is too long, and shuts the connection down. hyper's own response would not name the limit.
+    fn poll_reject_head(&mut self, context: &mut Context<'_>) -> Poll<io::Result<()>> {
+        let unsent = self.rejection.get_or_insert_with(head_too_large);
+        while !unsent.is_empty() {
+            match ready!(Pin::new(&mut self.stream).poll_write(context, unsent))? {
+                0 => break,
+                bytes => unsent.advance(bytes),
+            }
+        }
+        ready!(Pin::new(&mut self.stream).poll_shutdown(context))?;
+        Poll::Ready(Err(io::Error::other("the request head is too long")))
     }
 
     fn note_write(&self, written: &Poll<io::Result<usize>>) {
@@ -136,6 +139,16 @@ impl Watched {
     }
 }
 
+fn head_too_large() -> Bytes {
+    let body = ApiError::head_too_large().text();
+    let response = format!(
+        "HTTP/1.1 431 Request Header Fields Too Large\r\ncontent-type: application/json\r\ncontent-length: {}\r\n\
+         connection: close\r\n\r\n{body}",
+        body.len()
+    );
+    response.into()
+}
+
 impl AsyncRead for Watched {
     fn poll_read(
         mut self: Pin<&mut Self>,
@@ -144,7 +157,7 @@ impl AsyncRead for Watched {
     ) -> Poll<io::Result<()>> {
         let allowance = ready!(self.poll_allowance(context));
         if allowance == 0 {
-            return Poll::Ready(Err(self.reject_head(context)));
+            return self.poll_reject_head(context);
         }
         let before = buffer.filled().len();
         // Unlike a slice of the buffer, this does not have to zero it first.

@@ -68,9 +68,8 @@ async fn timed_out(activity: &Mutex<Activity>) {
 }
 
 async fn run(mut pipeline: Pipeline<'_>, stop: &AtomicBool) {
-    let ended = serve_requests(&mut pipeline, stop).await;
-    let may_have_input = ended.is_err() || stop.load(Ordering::Relaxed);
-    if let Err(error) = pipeline.executor.socket.close(may_have_input).await {
+    let served = serve_requests(&mut pipeline, stop).await;
+    if let Err(error) = pipeline.executor.socket.close().await.and(served) {
         tracing::trace!("a Redis connection ended: {error}");
     }
 }

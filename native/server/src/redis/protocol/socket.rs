@@ -22,8 +22,8 @@ use crate::security::tls::Duplex;
 const BUFFER_BYTES: usize = 4 * 1_024;
 /// The size up to which the input buffer grows to take all that has arrived.
 const READ_AHEAD_BYTES: usize = 256 * 1_024;
-/// The time for which a closing connection discards input. Unread input would reset it, and destroy the last responses.
-const LINGER: Duration = Duration::from_millis(500);
+/// The time for the last message of TLS.
+const SHUTDOWN_TIMEOUT: Duration = Duration::from_millis(500);
 
 pub(crate) struct Socket {
     stream: Box<dyn Duplex>,
@@ -192,17 +192,9 @@ impl Socket {
         true
     }
 
-    /// Sends the last responses, and closes the connection. `may_have_input` is true if the client may still be sending.
-    pub(crate) async fn close(mut self, may_have_input: bool) -> io::Result<()> {
+    /// Sends the last responses, and shuts the connection down. The listener discards what the client still sends.
+    pub(crate) async fn close(mut self) -> io::Result<()> {
         self.flush().await?;
-        let closing = async {
-            self.stream.shutdown().await?;
-            while may_have_input && !self.has_ended {
-                self.input.clear();
-                poll_fn(|context| self.poll_read(context)).await?;
-            }
-            Ok(())
-        };
-        timeout(LINGER, closing).await?
+        timeout(SHUTDOWN_TIMEOUT, self.stream.shutdown()).await?
     }
 }
