@@ -14,10 +14,11 @@ use super::bits::wide;
 use super::change::Change;
 use super::compression::decompress;
 use super::engine::Engine;
+use super::gaps::Gaps;
 use super::journal::{Journal, PreviousGeneration, Record, Unsynced};
 use super::locked;
 use super::row_cache::RowCache;
-use super::rows::{self, Rows};
+use super::rows::{self, PageBuilder, Part, Rows};
 use super::source::{Direct, Row, Source, TableVersion};
 use super::table::{Table, Write};
 use super::values::{Folder, MEDIUM_BYTES, Pointer, Values};
@@ -81,6 +82,8 @@ struct Unflushed {
     /// The number of merges finished.
     merge_count: u64,
     cache: RowCache,
+    /// For each table, ranges with many removals in memory, and no row here or in the engine.
+    gaps: [Gaps; Table::ALL.len()],
     /// The writes that are not in the journal yet.
     record: Record,
     /// The first write error. After it the state of the disk is unknown, so no later write may be acknowledged.
@@ -102,7 +105,23 @@ impl Unflushed {
         self.rows.find(table, key).or_else(|| self.merging.find(table, key))
     }
 
+    fn changes<'a>(&'a self, table: Table, from: &'a [u8], to: Option<&'a [u8]>) -> impl Iterator<Item = &'a Change> {
+        rows::changes([&self.rows, &self.merging], table, from, to)
+    }
+
+    /// Records a range in which a scan of this version has found no row.
+    fn note_gap(&mut self, TableVersion { table, merges }: TableVersion, from: &[u8], to: &Bytes) {
+        // The scan ran without the lock. What was written meanwhile is still in memory, unless a merge has ended.
+        let sees_all_writes = merges == self.merge_count;
+        if sees_all_writes && self.changes(table, from, Some(to)).all(|change| change.row().is_none()) {
+            self.gaps[table.number()].add(Bytes::copy_from_slice(from), to.clone());
+        }
+    }
+
     fn add(&mut self, write: Write) {
+        if write.row.is_some() {
+            self.gaps[write.table.number()].split_at(&write.key);
+        }
         self.record.add(|bytes| postcard::to_extend(&write, bytes).expect("rows can be written"));
         let change = Change::new(&write.key, write.row.as_deref());
         self.cache.write(write.table, &change);
@@ -267,15 +286,32 @@ impl<F: Folder> Journaled<F> {
         limit: PageLimit,
         read: impl Fn(&[u8], Bytes) -> Result<Option<Bytes>, StorageError>,
     ) -> Result<Page, StorageError> {
-        if to.is_some_and(|to| to <= from) {
-            return Ok(Page::default());
-        }
-        let (changes, merges) = {
+        let mut builder = PageBuilder::new(limit);
+        // The start of the next part, unless that is `from`.
+        let mut resumed: Option<Bytes> = None;
+        loop {
             let unflushed = locked(&self.unflushed);
-            (rows::first([&unflushed.rows, &unflushed.merging], table, from, to, limit), unflushed.merge_count)
-        };
-        let stored = source.range(TableVersion { table, merges }, from, to, || self.engine.range(table, from, to))?;
-        rows::page(changes, stored, limit, read)
+            resumed = unflushed.gaps[table.number()].end_of(resumed.as_deref().unwrap_or(from)).or(resumed);
+            let from = resumed.as_deref().unwrap_or(from);
+            if to.is_some_and(|to| to <= from) {
+                return Ok(builder.page);
+            }
+            let part = Part::of(unflushed.changes(table, from, to), limit);
+            let version = TableVersion { table, merges: unflushed.merge_count };
+            drop(unflushed);
+            self.volume.meters.scanned_tombstones.inc_by(wide(part.removals()));
+            let end = part.end.clone();
+            let stored = source.range(version, from, to, || self.engine.range(table, from, to))?;
+            let has_row = builder.add(part, stored, &read)?;
+            let Some(end) = end else { return Ok(builder.page) };
+            if builder.page.more {
+                return Ok(builder.page);
+            }
+            if !has_row {
+                locked(&self.unflushed).note_gap(version, from, &end);
+            }
+            resumed = Some(end);
+        }
     }
 
     /// Makes a batch visible atomically; a later write of the same key wins. A crash loses only the most recent

@@ -13,6 +13,7 @@ mod directory;
 mod disk;
 mod engine;
 mod fork;
+mod gaps;
 mod journal;
 mod journaled;
 mod key_count;

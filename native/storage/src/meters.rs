@@ -17,6 +17,8 @@ pub struct StoreMeters {
     pub corrupt_reads: IntCounter,
     /// Reads that a state machine made from the disk, because their rows were not prefetched.
     pub blocking_reads: IntCounter,
+    /// The markers of removed rows that scans have passed one by one.
+    pub scanned_tombstones: IntCounter,
     /// The delay of acknowledgements for lack of free space.
     pub throttled: Counter,
 }
@@ -33,6 +35,10 @@ impl StoreMeters {
             "quorate_blocking_reads_total",
             "Disk reads that held up other keys, because they were not prefetched.",
         );
+        let scanned = Opts::new(
+            "quorate_scanned_tombstones_total",
+            "Markers of removed rows that scans of the store have passed one by one.",
+        );
         let throttled = Opts::new(
             "quorate_disk_throttled_seconds_total",
             "Time for which writes were delayed because free space was short.",
@@ -40,6 +46,7 @@ impl StoreMeters {
         Self {
             throttled: Counter::with_opts(throttled).expect("a good name"),
             blocking_reads: IntCounter::with_opts(blocking).expect("a good name"),
+            scanned_tombstones: IntCounter::with_opts(scanned).expect("a good name"),
             compaction_backlog: IntGauge::with_opts(backlog).expect("a good name"),
             fsync: Histogram::with_opts(fsync).expect("a good name"),
             corrupt_reads: IntCounter::with_opts(corrupt).expect("a good name"),

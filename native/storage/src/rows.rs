@@ -7,6 +7,7 @@ use bytes::Bytes;
 use quorate_core::storage::{Page, PageLimit, StorageError};
 
 use super::change::Change;
+use super::gaps::{GAP_TOMBSTONES, successor};
 use super::memtable::Changes;
 use super::table::Table;
 
@@ -44,54 +45,95 @@ impl Rows {
     }
 }
 
-/// Returns the first changes of a table from `from` (inclusive) to `to` (exclusive; `None` is unbounded), as many as a
-/// page may need. Changes in `newer` shadow those in `older`.
-pub(super) fn first(
-    [newer, older]: [&Rows; 2],
+/// Returns the changes of a table from `from` (inclusive) to `to` (exclusive; `None` is unbounded). Changes in `newer`
+/// shadow those in `older`.
+pub(super) fn changes<'a>(
+    [newer, older]: [&'a Rows; 2],
     table: Table,
-    from: &[u8],
-    to: Option<&[u8]>,
-    limit: PageLimit,
-) -> Vec<Change> {
+    from: &'a [u8],
+    to: Option<&'a [u8]>,
+) -> impl Iterator<Item = &'a Change> {
     let [newer, older] = [newer, older].map(|rows| rows.tables[table.number()].range(from, to));
-    let (mut first, mut budget) = (Vec::new(), Budget::new(limit));
-    for change in overlay(newer, older, |newer, older| newer.key().cmp(older.key())) {
-        first.push(change.clone());
-        // Include the first row that does not fit, because it shows that more follow.
-        if change.row().is_some_and(|row| !budget.consume(change.key(), row)) {
-            break;
-        }
-    }
-    first
+    overlay(newer, older, |newer, older| newer.key().cmp(older.key()))
 }
 
-/// Merges changes with the engine's rows into a page. `read` maps each key and stored row to the row that is returned.
-pub(super) fn page(
+/// The changes that one part of a scan needs.
+pub(super) struct Part {
     changes: Vec<Change>,
-    rows: impl Iterator<Item = Result<(Bytes, Bytes), StorageError>>,
-    limit: PageLimit,
-    read: impl Fn(&[u8], Bytes) -> Result<Option<Bytes>, StorageError>,
-) -> Result<Page, StorageError> {
-    let rows = rows.map(|row| row.map(|(key, row)| (key, Some(row))));
-    let changes = changes.into_iter().map(|change| Ok((Bytes::copy_from_slice(change.key()), change.to_row())));
-    let as_changed = overlay(changes, rows, |change, row| match (change, row) {
-        (Ok(change), Ok(row)) => change.0.cmp(&row.0),
-        // An error comes first.
-        _ => Ordering::Greater,
-    });
-    let (mut page, mut budget) = (Page::default(), Budget::new(limit));
-    for row in as_changed {
-        let (key, Some(row)) = row? else { continue };
-        // A row that cannot fit is not worth reading.
-        let row = if budget.is_spent() { Some(row) } else { read(&key, row)? };
-        let Some(row) = row else { continue };
-        if !budget.consume(&key, &row) {
-            page.more = true;
-            break;
+    /// The exclusive end, if the part stops within many removals. The engine may fill the page long before their end.
+    pub(super) end: Option<Bytes>,
+}
+
+impl Part {
+    /// Takes as many changes as a page may need.
+    pub(super) fn of<'a>(all: impl Iterator<Item = &'a Change>, limit: PageLimit) -> Self {
+        let (mut changes, mut budget) = (Vec::new(), Budget::new(limit));
+        let mut consecutive_removals = 0;
+        for change in all {
+            changes.push(change.clone());
+            match change.row() {
+                Some(row) if budget.consume(change.key(), row) => consecutive_removals = 0,
+                // Include the first row that does not fit, because it shows that more follow.
+                Some(_) => break,
+                None => consecutive_removals += 1,
+            }
+            if consecutive_removals == GAP_TOMBSTONES {
+                return Self { changes, end: Some(successor(change.key())) };
+            }
         }
-        page.rows.push((key, row));
+        Self { changes, end: None }
     }
-    Ok(page)
+
+    pub(super) fn removals(&self) -> usize {
+        self.changes.iter().filter(|change| change.row().is_none()).count()
+    }
+}
+
+/// A page that is filled part by part.
+pub(super) struct PageBuilder {
+    pub(super) page: Page,
+    budget: Budget,
+}
+
+impl PageBuilder {
+    pub(super) fn new(limit: PageLimit) -> Self {
+        Self { page: Page::default(), budget: Budget::new(limit) }
+    }
+
+    /// Merges a part with the engine's rows. `read` maps each key and stored row to the row that is returned. Returns
+    /// false if the part has no row at all.
+    pub(super) fn add(
+        &mut self,
+        Part { changes, end }: Part,
+        rows: impl Iterator<Item = Result<(Bytes, Bytes), StorageError>>,
+        read: impl Fn(&[u8], Bytes) -> Result<Option<Bytes>, StorageError>,
+    ) -> Result<bool, StorageError> {
+        let rows = rows.take_while(|row| match (row, &end) {
+            (Ok((key, _)), Some(end)) => key < end,
+            _ => true,
+        });
+        let rows = rows.map(|row| row.map(|(key, row)| (key, Some(row))));
+        let changes = changes.into_iter().map(|change| Ok((Bytes::copy_from_slice(change.key()), change.to_row())));
+        let as_changed = overlay(changes, rows, |change, row| match (change, row) {
+            (Ok(change), Ok(row)) => change.0.cmp(&row.0),
+            // An error comes first.
+            _ => Ordering::Greater,
+        });
+        let mut has_row = false;
+        for row in as_changed {
+            let (key, Some(row)) = row? else { continue };
+            has_row = true;
+            // A row that cannot fit is not worth reading.
+            let row = if self.budget.is_spent() { Some(row) } else { read(&key, row)? };
+            let Some(row) = row else { continue };
+            if !self.budget.consume(&key, &row) {
+                self.page.more = true;
+                break;
+            }
+            self.page.rows.push((key, row));
+        }
+        Ok(has_row)
+    }
 }
 
 /// Merges two sorted sequences. Of two equal items, only the one from `upper` is returned.
@@ -185,9 +227,11 @@ mod tests {
             let all = together.into_iter().filter_map(|(key, row)| Some((Bytes::from(key), Bytes::from(row?))));
             let all: Vec<_> = all.filter(|(key, _)| is_in(key)).collect();
 
-            let first = first([&rows(&newer), &rows(&older)], Table::Hints, &from, to, limit);
+            let part = Part::of(changes([&rows(&newer), &rows(&older)], Table::Hints, &from, to), limit);
             let stored = below.into_iter().map(|(key, row)| Ok((Bytes::from(key), Bytes::from(row))));
-            let page = page(first, stored, limit, |_, row| Ok(Some(row))).expect("no errors");
+            let mut builder = PageBuilder::new(limit);
+            builder.add(part, stored, |_, row| Ok(Some(row))).expect("no errors");
+            let page = builder.page;
             prop_assert_eq!(&page.rows[..], &all[..page.rows.len()]);
             prop_assert_eq!(page.more, page.rows.len() < all.len());
             prop_assert!(!page.rows.is_empty() || all.is_empty());

@@ -643,6 +643,7 @@ fn register_store(store: StoreMeters, names: &Registrar) {
     names.add(store.blocking_reads);
     names.add(store.compaction_backlog);
     names.add(store.fsync);
+    names.add(store.scanned_tombstones);
     names.add(store.throttled);
     names.add(store.corrupt_reads);
 }

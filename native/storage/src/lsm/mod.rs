@@ -9,6 +9,7 @@ mod items;
 mod manifest;
 mod pinned;
 mod salvage;
+mod scan;
 mod snapshot;
 mod tree;
 

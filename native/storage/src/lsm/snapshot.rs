@@ -1,17 +1,13 @@
 //! An immutable view of a tree's files. lsm-tree's own reads take a lock that it holds while it fsyncs a new version.
 
 use std::collections::HashMap;
-use std::ops::Bound;
 use std::sync::Arc;
 
-use bytes::Bytes;
 use lsm_tree::table::filter::standard_bloom::Builder;
-use lsm_tree::{AbstractTree as _, AnyTree, InternalValue, SeqNo, Slice, Table};
+use lsm_tree::{AbstractTree as _, AnyTree, SeqNo, Slice, Table};
 
 use super::pinned::{Fences, Pinned, head};
-
-type Bounds = (Bound<Bytes>, Bound<Bytes>);
-type Items = Box<dyn Iterator<Item = lsm_tree::Result<InternalValue>> + Send>;
+use super::scan::Runs;
 
 /// A version of a tree whose memtables are empty. It keeps its files from being removed.
 pub(super) struct Snapshot {
@@ -24,8 +20,8 @@ pub(super) struct Snapshot {
     pinned: HashMap<u64, Option<Arc<Pinned>>>,
     /// The size of all files. Reads bypass a block cache that is smaller.
     bytes: u64,
-    /// A closure, because lsm-tree does not export the type of a version.
-    range: Box<dyn Fn(Bounds) -> Items + Send + Sync>,
+    /// The same files for scans, which may outlive the snapshot.
+    pub(super) scanned: Arc<Runs>,
 }
 
 impl Snapshot {
@@ -33,9 +29,10 @@ impl Snapshot {
     /// newest files in up to `budget` bytes, reusing the work of the previous snapshot.
     pub(super) fn of(tree: &AnyTree, mut budget: u64, previous: Option<&Self>) -> Self {
         let version = tree.current_version();
-        let latest = tree.get_version_history_lock().latest_version();
-        let range = move |bounds: Bounds| -> Items {
-            Box::new(lsm_tree::Tree::create_internal_range::<Bytes, _>(latest.clone(), &bounds, SeqNo::MAX, None))
+        let runs = || version.iter_levels().flat_map(|level| level.iter());
+        let scanned = match previous {
+            Some(previous) if previous.version == version.id() => previous.scanned.clone(),
+            _ => Runs::new(runs().map(|run| run.to_vec()).collect()),
         };
         let bytes: u64 = version.iter_tables().map(|file| file.metadata.file_size).sum();
         let pin = |file: &Table| {
@@ -47,9 +44,8 @@ impl Snapshot {
         let fenced = |file: &Table| {
             (head(file.metadata.key_range.max()), (file.clone(), pinned.get(&file.id()).cloned().flatten()))
         };
-        let runs = version.iter_levels().flat_map(|level| level.iter());
-        let runs = runs.map(|run| run.iter().map(fenced).collect()).collect();
-        Self { version: version.id(), backlog: version.l0().run_count(), runs, pinned, bytes, range: Box::new(range) }
+        let runs = runs().map(|run| run.iter().map(fenced).collect()).collect();
+        Self { version: version.id(), backlog: version.l0().run_count(), runs, pinned, bytes, scanned }
     }
 
     pub(super) fn get(&self, key: &[u8]) -> lsm_tree::Result<Option<Slice>> {
@@ -73,10 +69,6 @@ impl Snapshot {
             file.metadata.key_range.contains_key(key)
                 && pinned.as_ref().is_none_or(|pinned| pinned.may_contain(head, hash))
         })
-    }
-
-    pub(super) fn range(&self, bounds: Bounds) -> Items {
-        (self.range)(bounds)
     }
 
     pub(super) fn files(&self) -> impl Iterator<Item = &Table> {

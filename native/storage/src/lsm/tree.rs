@@ -3,7 +3,6 @@
 //! Reads use the last published [`Snapshot`], which pins its files. So a compaction may drop every replaced row
 //! immediately.
 
-use std::ops::Bound;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -17,10 +16,12 @@ use quorate_core::storage::StorageError;
 
 use super::super::bits::wide;
 use super::super::engine::{from_io, from_writing};
+use super::super::gaps::successor;
 use super::super::locked;
 use super::super::volume::Volume;
 use super::blocks::{self, Scrubbed};
 use super::manifest::{self, TABLES};
+use super::scan::Scan;
 use super::snapshot::Snapshot;
 
 /// The maximum temporary space of a compaction, which removes the old files only once the new ones are complete.
@@ -95,35 +96,44 @@ impl Tree {
         from: &[u8],
         to: Option<&[u8]>,
     ) -> impl Iterator<Item = Result<(Bytes, Bytes), StorageError>> + Send + use<> {
-        let (tree, end) =
-            (Arc::clone(self), to.map_or(Bound::Unbounded, |to| Bound::Excluded(Bytes::copy_from_slice(to))));
-        let open = move |tree: &Self, start: &Bound<Bytes>| tree.snapshot().range((start.clone(), end.clone()));
-        let mut start = Bound::Included(Bytes::copy_from_slice(from));
-        let mut rows = Some(open(&tree, &start));
+        let tree = Arc::clone(self);
+        let (from, to) = (Bytes::copy_from_slice(from), to.map(Bytes::copy_from_slice));
+        let open = move |tree: &Self, from: &[u8]| {
+            let counter = tree.volume.meters.scanned_tombstones.clone();
+            Scan::new(tree.snapshot().scanned.clone(), from, to.clone(), counter)
+        };
+        let mut rows = Some(open(&tree, &from));
+        let mut last: Option<Bytes> = None;
         std::iter::from_fn(move || {
-            let near: &[u8] = if let Bound::Included(key) | Bound::Excluded(key) = &start { key } else { &[] };
-            let next = tree.corrected(near, || {
-                let next = rows.get_or_insert_with(|| open(&tree, &start)).next();
+            let next = tree.corrected(last.as_ref().unwrap_or(&from), || {
+                let resume = || open(&tree, &last.as_deref().map_or_else(|| from.clone(), successor));
+                let next = rows.get_or_insert_with(resume).next();
                 // After an error the iterator would skip rows.
                 next.map(|row| row.map(|item| (item.key.user_key, item.value)).inspect_err(|_| rows = None)).transpose()
             });
             let next = next.transpose()?.map(|(key, row)| (Bytes::copy_from_slice(&key), Bytes::copy_from_slice(&row)));
-            Some(next.inspect(|(key, _)| start = Bound::Excluded(key.clone())))
+            Some(next.inspect(|(key, _)| last = Some(key.clone())))
         })
     }
 
     /// Writes sorted changes into new files.
     pub(super) fn ingest<'a>(&self, changes: impl Iterator<Item = (&'a [u8], Option<&'a [u8]>)>) -> fjall::Result<()> {
         let _ingesting = locked(&self.ingesting);
+        // Only an ingestion adds rows, so the gaps of the files before it hold after it, except at these rows.
+        let mut gaps = locked(&self.snapshot().scanned.gaps).clone();
         let mut file = self.keyspace.start_ingestion()?;
         for (key, row) in changes {
             match row {
-                Some(row) => file.write(key, row)?,
+                Some(row) => {
+                    gaps.split_at(key);
+                    file.write(key, row)?;
+                }
                 None => file.write_tombstone(key)?,
             }
         }
         file.finish()?;
         self.publish();
+        locked(&self.snapshot().scanned.gaps).add_all(gaps);
         self.is_compact.store(false, Ordering::Relaxed);
         Ok(())
     }

@@ -84,15 +84,18 @@ pub(super) struct Recorder {
 
 impl Recorder {
     pub(super) fn finish(self) -> Vec<Entry> {
-        let mut entries = self.entries.into_inner();
-        if let Some((table, from, mut extent, has_ended)) = self.scan.into_inner() {
+        self.end_scan();
+        self.entries.into_inner()
+    }
+
+    fn end_scan(&self) {
+        if let Some((table, from, mut extent, has_ended)) = self.scan.take() {
             if !has_ended {
                 let after_last = extent.rows.last().map(|(key, _)| [&key[..], &[0]].concat().into());
                 extent.end = after_last.or_else(|| Some(from.clone()));
             }
-            entries.push(Entry::Extent(table, from, extent));
+            self.entries.borrow_mut().push(Entry::Extent(table, from, extent));
         }
-        entries
     }
 
     fn note(&self, next: Option<&Result<(Bytes, Bytes), StorageError>>) {
@@ -121,6 +124,8 @@ impl Source for Recorder {
     ) -> Range<'a> {
         let extent =
             Extent { merges: version.merges, rows: Vec::new(), end: to.map(Bytes::copy_from_slice), error: None };
+        // A scan across many removals reads several ranges.
+        self.end_scan();
         self.scan.replace(Some((version.table, Bytes::copy_from_slice(from), extent, false)));
         let mut rows = read().inspect_err(|error| self.note(Some(&Err(error.clone()))))?;
         Ok(Box::new(std::iter::from_fn(move || {

@@ -5,6 +5,7 @@ mod contract;
 mod corruption;
 mod crash;
 mod full_disk;
+mod gaps;
 mod large;
 mod medium;
 mod model;

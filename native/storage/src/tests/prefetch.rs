@@ -27,7 +27,7 @@ fn read(store: &impl Storage, round: &Round) -> (Result<Option<Bytes>, StorageEr
     (store.get(round.space, &round.from), store.scan(round.space, &round.from, round.to.as_deref(), round.limit))
 }
 
-fn with_prefetch(kind: StorageKind, test: impl FnOnce(Store)) {
+pub(super) fn with_prefetch(kind: StorageKind, test: impl FnOnce(Store)) {
     let runtime = tokio::runtime::Builder::new_current_thread().build().expect("a runtime");
     let (_entered, directory) = (runtime.enter(), tempfile::tempdir().expect("a directory"));
     let mut store = Store::open(directory.path(), kind, Durability::Os, CacheSize::MIN).expect("opens");
@@ -35,7 +35,7 @@ fn with_prefetch(kind: StorageKind, test: impl FnOnce(Store)) {
     test(store);
 }
 
-fn load<T>(store: &Store, reads: impl Fn() -> T) {
+pub(super) fn load<T>(store: &Store, reads: impl Fn() -> T) {
     let attempt = || {
         store.collect_loads();
         let is_loaded = store.is_loaded(&mut || drop(reads()));
