@@ -5,20 +5,18 @@ use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
 use tokio::sync::watch::{Receiver, Sender, channel};
-use tokio::time::{sleep, sleep_until, timeout};
+use tokio::time::{sleep, sleep_until};
 
 use super::{Condition, KeyChange, Outcome, Step, StepResult, Strong, Transaction, Written};
 use crate::error::Error;
 use crate::value::Value;
 
 /// The number of renewals per TTL.
-const RENEWALS: u32 = 3;
+pub(super) const RENEWALS: u32 = 3;
 /// The pause after a request that failed.
-const PAUSE: Duration = Duration::from_millis(100);
+pub(super) const PAUSE: Duration = Duration::from_millis(100);
 /// The pause before a holder's watch is opened again.
 const REWATCH_PAUSE: Duration = Duration::from_secs(1);
-/// The longest time between two attempts of a waiter: a renewal can shorten a TTL without an event.
-const WAIT_MAX: Duration = Duration::from_secs(30);
 
 /// A distributed lock held by this process. Dropping it releases it in the background; [`Lock::release`] waits for the
 /// release.
@@ -38,63 +36,28 @@ pub struct Lock {
     renewing: Option<tokio::task::JoinHandle<()>>,
 }
 
-/// A lock held by another process.
+/// A key that another process holds.
 pub(super) struct Held {
     /// A revision at which it was held.
-    revision: u64,
+    pub(super) revision: u64,
     /// The time until it expires, unless it is renewed.
-    ttl: Option<Duration>,
-    /// The value of its key.
-    holder: Option<Value>,
+    pub(super) ttl: Option<Duration>,
 }
 
 impl Lock {
-    /// Waits until the lock is free. Returns `None` if it is still held at the deadline. Before it waits, it passes
-    /// the value of the key to `on_wait`.
-    #[doc(hidden)]
-    pub async fn wait(
+    /// Takes the lock if it is free, and gives up a `place` in its queue in the same step.
+    pub(super) async fn take(
         strong: Strong,
         key: &str,
         ttl: Duration,
-        deadline: Option<Instant>,
-        on_wait: impl FnOnce(Option<&Value>),
-    ) -> Result<Option<Self>, Error> {
-        let mut on_wait = Some(on_wait);
-        let mut taken = Self::take(strong.clone(), key, ttl).await?;
-        loop {
-            let held = match taken {
-                Ok(lock) => return Ok(Some(lock)),
-                Err(held) => held,
-            };
-            let left = deadline.map_or(WAIT_MAX, |deadline| deadline.saturating_duration_since(Instant::now()));
-            if left.is_zero() {
-                return Ok(None);
-            }
-            if let Some(on_wait) = on_wait.take() {
-                on_wait(held.holder.as_ref());
-            }
-            // An expired key is absent at once, but its event may queue behind those of many others.
-            let longest = held.ttl.unwrap_or(WAIT_MAX).clamp(PAUSE, WAIT_MAX).min(left);
-            if let Ok(Err(_)) = timeout(longest, wait_for_change(&strong, key, held.revision)).await {
-                sleep(PAUSE).await;
-            }
-            taken = match Self::take(strong.clone(), key, ttl).await {
-                // Keep waiting through an outage.
-                Err(error) if error.is_retryable() && deadline.is_none_or(|deadline| Instant::now() < deadline) => {
-                    Err(Held { ttl: Some(PAUSE), ..held })
-                }
-                taken => taken?,
-            };
-        }
-    }
-
-    /// Takes the lock if it is free.
-    pub(super) async fn take(strong: Strong, key: &str, ttl: Duration) -> Result<Result<Self, Held>, Error> {
+        place: Option<&str>,
+    ) -> Result<Result<Self, Held>, Error> {
         let mut sent_at = Instant::now();
-        let put = Step::Put { key: key.into(), value: holder(), ttl: Some(ttl) };
+        let mut then = vec![Step::Put { key: key.into(), value: holder(), ttl: Some(ttl) }];
+        then.extend(place.map(|place| Step::Delete(place.into())));
         let conditions = vec![Condition::Absent(key.into())];
         let otherwise = vec![Step::Get(key.into())];
-        let outcome = strong.transaction(&Transaction { conditions, then: vec![put], otherwise }).await?;
+        let outcome = strong.transaction(&Transaction { conditions, then, otherwise }).await?;
         let Some(written) = outcome.written() else { return Ok(Err(Held::of(&outcome))) };
         let renewal = Transaction {
             conditions: vec![Condition::Revision(key.into(), written.revision)],
@@ -185,11 +148,11 @@ impl Lock {
 
 impl Held {
     fn of(outcome: &Outcome) -> Self {
-        let (ttl, holder) = match outcome.results.first() {
-            Some(StepResult::Found(Some(entry))) => (entry.ttl, Some(entry.value.clone())),
-            _ => (Some(Duration::ZERO), None),
+        let ttl = match outcome.results.first() {
+            Some(StepResult::Found(Some(entry))) => entry.ttl,
+            _ => Some(Duration::ZERO),
         };
-        Self { revision: outcome.revision, ttl, holder }
+        Self { revision: outcome.revision, ttl }
     }
 }
 
@@ -208,7 +171,7 @@ impl Drop for Lock {
 }
 
 /// Waits until a key is written, deleted or expired, after a revision. Renewals are not changes.
-async fn wait_for_change(strong: &Strong, key: &str, revision: u64) -> Result<(), Error> {
+pub(super) async fn wait_for_change(strong: &Strong, key: &str, revision: u64) -> Result<(), Error> {
     let mut changes = strong.watch(key, Some(revision)).await?;
     let is_of_key = |change: &KeyChange| match change {
         KeyChange::Put(entry) => entry.key == key,
@@ -218,8 +181,8 @@ async fn wait_for_change(strong: &Strong, key: &str, revision: u64) -> Result<()
     Ok(())
 }
 
-/// Returns the value of the lock's key, which identifies the holder to operators.
-fn holder() -> Value {
+/// Returns the value of the key of a lock or a waiter, which identifies this process to operators.
+pub(super) fn holder() -> Value {
     let host = gethostname::gethostname().to_string_lossy().into_owned();
     serde_json::json!({ "host": host, "process": std::process::id() }).into()
 }

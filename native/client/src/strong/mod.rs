@@ -5,9 +5,10 @@ mod entry;
 mod list;
 mod lock;
 mod transaction;
+mod waiter;
 mod watch;
 
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use hyper::{Method, StatusCode};
 
@@ -15,6 +16,8 @@ pub use self::entry::{Change, Entry, Event, KeyChange, KeyEvent};
 pub use self::list::Entries;
 pub use self::lock::Lock;
 pub use self::transaction::{Condition, Outcome, Step, StepResult, Transaction};
+#[doc(hidden)]
+pub use self::waiter::Waiter;
 pub use self::watch::Changes;
 use crate::api::{StrongAdvanceResponse, StrongDeletePrefixResponse, TtlUnit, encoded};
 use crate::client::Client;
@@ -223,19 +226,22 @@ impl Strong {
     }
 
     /// Waits for a lock, and acquires it. The lock is released when the [`Lock`] is dropped, or expires `ttl` after its
-    /// last renewal. `ttl` is in whole seconds.
+    /// last renewal. `ttl` is in whole seconds. Waiters are served in order of arrival; dropping the future leaves the queue.
     ///
     /// # Errors
     /// As [`Self::put`].
     pub async fn lock(&self, key: &str, ttl: Duration) -> Result<Lock, Error> {
-        Ok(Lock::wait(self.clone(), key, ttl, None, |_| {}).await?.expect("it waits without a deadline"))
+        let mut waiter = Waiter::new(self.clone(), key, ttl);
+        let acquired = waiter.acquire(None, |_| {}).await;
+        waiter.leave().await;
+        Ok(acquired?.expect("it waits without a deadline"))
     }
 
-    /// Acquires a lock if it is free.
+    /// Acquires a lock if it is free, and nobody waits for it.
     ///
     /// # Errors
     /// As [`Self::put`].
     pub async fn try_lock(&self, key: &str, ttl: Duration) -> Result<Option<Lock>, Error> {
-        Ok(Lock::take(self.clone(), key, ttl).await?.ok())
+        Waiter::new(self.clone(), key, ttl).acquire(Some(Instant::now()), |_| {}).await
     }
 }

@@ -18,7 +18,7 @@ use std::time::{Duration, Instant};
 
 use clap::Args;
 use nix::sys::signal::Signal;
-use quorate_client::strong::Lock;
+use quorate_client::strong::{Lock, Waiter};
 use quorate_client::{ErrorKind, Value};
 use quorate_core::limits;
 use quorate_server::config::DurationSetting;
@@ -63,7 +63,7 @@ pub(crate) struct LockArguments {
     /// Give up if the lock is still held after this time [default: wait forever]
     #[arg(long, value_name = "DURATION")]
     wait: Option<DurationSetting>,
-    /// Give up at once if the lock is held
+    /// Give up at once if the lock is held, or others wait for it
     #[arg(long, conflicts_with = "wait")]
     no_wait: bool,
     /// Connection options.
@@ -114,9 +114,17 @@ fn receive_signals() -> io::Result<UnboundedReceiver<Received>> {
 
 async fn hold(arguments: &LockArguments, mut signals: UnboundedReceiver<Received>) -> io::Result<u8> {
     let name = &arguments.name;
-    let acquired = tokio::select! {
-        acquired = acquire(arguments) => acquired,
-        Some(Received { signal, .. }) = signals.recv() => return Ok(SIGNALLED + signal as u8),
+    let mut waiter = None;
+    let waited = tokio::select! {
+        acquired = acquire(arguments, &mut waiter) => Ok(acquired),
+        Some(Received { signal, .. }) = signals.recv() => Err(signal),
+    };
+    if let Some(waiter) = waiter {
+        waiter.leave().await;
+    }
+    let acquired = match waited {
+        Ok(acquired) => acquired,
+        Err(signal) => return Ok(SIGNALLED + signal as u8),
     };
     let lock = match acquired {
         Ok(Some(lock)) => lock,
@@ -135,7 +143,8 @@ async fn hold(arguments: &LockArguments, mut signals: UnboundedReceiver<Received
     Ok(report(code?, format_args!("warning: the lock {name:?} may stay until its TTL expires: {reason}")))
 }
 
-async fn acquire(arguments: &LockArguments) -> Result<Option<Lock>, ClientError> {
+/// Waits for the lock. The `waiter` outlives this future, so that it can leave the queue after a signal.
+async fn acquire(arguments: &LockArguments, waiter: &mut Option<Waiter>) -> Result<Option<Lock>, ClientError> {
     let wait = if arguments.no_wait { Some(Duration::ZERO) } else { arguments.wait.map(|DurationSetting(wait)| wait) };
     let deadline = wait.and_then(|wait| Instant::now().checked_add(wait));
     let strong = arguments.client.connect().await?.strong();
@@ -144,7 +153,7 @@ async fn acquire(arguments: &LockArguments) -> Result<Option<Lock>, ClientError>
         let holder = holder.map(|Holder { host, process }| format!(", which process {process} on {host:?} holds"));
         console::note(format_args!("quorate: waiting for the lock {:?}{}", arguments.name, holder.unwrap_or_default()));
     };
-    Ok(Lock::wait(strong, &arguments.name, arguments.ttl, deadline, announce).await?)
+    Ok(waiter.insert(Waiter::new(strong, &arguments.name, arguments.ttl)).acquire(deadline, announce).await?)
 }
 
 /// Returns the message that explains why a lock is lost.
