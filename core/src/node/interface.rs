@@ -96,7 +96,7 @@ pub enum Input {
         /// The query and its target members.
         request: QueryRequest,
     },
-    /// Nobody waits for these queries of this node any more. They end without a result.
+    /// No caller waits for these queries of this node any more. They end without a result.
     CancelQueries {
         /// The query ids.
         ids: Vec<QueryId>,

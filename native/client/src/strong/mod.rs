@@ -237,7 +237,7 @@ impl Strong {
         Ok(acquired?.expect("it waits without a deadline"))
     }
 
-    /// Acquires a lock if it is free, and nobody waits for it.
+    /// Acquires a lock if it is free, and no other process waits for it.
     ///
     /// # Errors
     /// As [`Self::put`].

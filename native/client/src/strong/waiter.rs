@@ -37,7 +37,7 @@ pub struct Waiter {
     place: Option<String>,
     /// The time of the last renewal of that key.
     renewed_at: Instant,
-    /// True once it has a place, and has seen nobody ahead. Later arrivals queue behind it.
+    /// True once it has a place, and has seen no waiter ahead. Later arrivals queue behind it.
     is_first: bool,
 }
 
@@ -93,7 +93,7 @@ impl Waiter {
         }
     }
 
-    /// Takes the lock, if it is free and nobody is ahead.
+    /// Takes the lock, if it is free and no waiter is ahead.
     async fn attempt(&mut self) -> Result<Result<Lock, Obstacle>, Error> {
         if !self.is_first {
             if let Some(ahead) = self.ahead().await? {

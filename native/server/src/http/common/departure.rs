@@ -13,7 +13,7 @@ use crate::listener::Presence;
 /// A comment in an event stream. It has no empty line, which would dispatch an event.
 const PROBE: Bytes = Bytes::from_static(b":\n");
 
-/// Runs `work`, and drops it if the client goes first. Nobody receives that error.
+/// Runs `work`, and drops it if the client goes first. No client receives that error.
 pub(crate) async fn unless_gone<T>(work: impl Future<Output = T>) -> Result<T, ApiError> {
     let client = Presence::current();
     tokio::select! {
