@@ -26,6 +26,10 @@ pub const SIBLING_BYTES_MAX: usize = 16 * 1_024 * 1_024;
 pub(crate) const SIBLINGS_WIRE_MAX: usize = 30_000;
 /// Sibling count from which a key is reported: a client keeps writing without merging.
 pub const SIBLINGS_WARN: usize = 25;
+/// Most memory of the sets and maps that a shard keeps decoded, in bytes.
+pub(crate) const DECODED_BYTES_MAX: u64 = 8 * 1_024 * 1_024;
+/// The number of versions from which a set or map is worth keeping decoded.
+pub(crate) const DECODED_VERSIONS_MIN: usize = 32;
 /// Most keys with siblings that a shard lists, and that a node reports.
 pub const CONFLICTS_LISTED_MAX: usize = 1_000;
 /// Most members of a set, or fields of a map. Concurrent additions may exceed it, and removals are always allowed.
@@ -120,6 +124,12 @@ pub(crate) const STRONG_FORWARDED_MAX: usize = 16_384;
 /// Most bytes of values that a shard holds for requests in flight, from clients and from replicas. At the limit, new
 /// requests are rejected as overloaded; reads already in flight may exceed it.
 pub const VALUE_BYTES_IN_FLIGHT_MAX: u64 = 64 * 1_024 * 1_024;
+/// The bytes of those values at which even a read in flight is rejected, unless it has a value already. Each replica's
+/// response counts, although equal ones share their memory.
+pub const READ_BYTES_IN_FLIGHT_MAX: u64 = 3 * VALUE_BYTES_IN_FLIGHT_MAX;
+/// The bytes of objects after which one step serves no further request that has waited for the disk. All responses of
+/// a step are in memory at once.
+pub(crate) const STEP_LOADED_BYTES_MAX: u64 = 8 * 1_024 * 1_024;
 /// Most writes without a context that may queue on one key. Further writes are rejected as overloaded.
 pub const KEY_WAITERS_MAX: usize = 256;
 /// Like [`KEY_WAITERS_MAX`], for changes, which are combined.

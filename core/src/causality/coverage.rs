@@ -4,7 +4,7 @@
 use alloc::vec::Vec;
 
 use super::token::RUNS_MAX;
-use super::{CohortState, Content, Counter, Dot, DotRange, Part, SiblingSet, Timeline, Version, VersionVector};
+use super::{CohortState, Content, Counter, Dot, DotRange, Part, Scope, SiblingSet, Timeline, Version, VersionVector};
 use crate::limits;
 
 impl SiblingSet {
@@ -27,11 +27,11 @@ impl SiblingSet {
         }
         // The history stays out: a replica would lose a counter or a TTL whose successor it does not have yet.
         let runs = timeline.runs(|state| state.is_some_and(&is_shown));
-        let is_covered = |dot: Dot, version: &Version| match version.value {
+        let is_covered = |dot: Dot, version: &Version, scope: Option<&Scope>| match version.value {
             Content::Deleted => true,
             // The context names the increments that were shown. Only if they do not fit does the dot stand for them.
             Content::Part(Part::Counter(_)) => runs.runs() > RUNS_MAX,
-            _ => timeline.cohort_of(self, dot, version).and_then(|cohort| timeline.get(cohort)).is_some_and(&is_shown),
+            _ => timeline.cohort_of(dot, version, scope).and_then(|cohort| timeline.get(cohort)).is_some_and(&is_shown),
         };
         (self.cover(is_covered), if_any(runs))
     }
@@ -52,9 +52,9 @@ impl SiblingSet {
     }
 
     /// Returns a vector of the selected versions. If they are many, it also covers the superseded dots between them.
-    fn cover(&self, is_selected: impl Fn(Dot, &Version) -> bool) -> VersionVector {
+    fn cover(&self, is_selected: impl Fn(Dot, &Version, Option<&Scope>) -> bool) -> VersionVector {
         let dots: Vec<Option<Dot>> =
-            self.live().map(|(dot, version)| is_selected(dot, version).then_some(dot)).collect();
+            self.scoped().map(|(dot, version, scope)| is_selected(dot, version, scope).then_some(dot)).collect();
         let are_many = dots.iter().flatten().count() > limits::DOT_RANGES_GROWN;
         let mut covered = VersionVector::new();
         // A version that is not selected resets this, so that no range spans it.

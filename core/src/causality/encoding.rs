@@ -89,12 +89,12 @@ struct Live<'a>(&'a SiblingSet);
 impl Serialize for Live<'_> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         let mut ranges = self.0.known.iter().zip(0_u32..).peekable();
-        serializer.collect_seq(self.0.live.iter().map(|(dot, version)| {
+        serializer.collect_seq(self.0.scoped().map(|(dot, version, scope)| {
             // Both are sorted, so the range is the previous dot's or a later one.
             while ranges.next_if(|(range, _)| (range.actor, range.upto) < (dot.actor, dot.counter)).is_some() {}
             let (range, index) =
                 ranges.peek().filter(|(range, _)| range.actor == dot.actor).expect("a live dot is known");
-            (*index, dot.counter - range.after, StoredVersion::of(version, self.0.scope(dot)))
+            (*index, dot.counter - range.after, StoredVersion::of(version, scope))
         }))
     }
 }
@@ -122,8 +122,9 @@ impl TryFrom<Wire> for SiblingSet {
         if wire.past.len() > limits::REQUESTS_WIRE_MAX {
             return Err(Malformed::RequestCount { found: wire.past.len() });
         }
-        let mut live = ByDot::with_capacity(wire.live.len());
-        let mut scopes = ByDot::new();
+        let count = wire.live.len();
+        let mut live: Vec<(Dot, Version)> = Vec::with_capacity(count);
+        let mut scopes = Vec::new();
         for (index, offset, stored) in wire.live {
             let (version, scope) = stored.split();
             let range = usize::try_from(index).ok().and_then(|index| wire.known.iter().nth(index));
@@ -132,7 +133,7 @@ impl TryFrom<Wire> for SiblingSet {
                 return Err(Malformed::UnknownDot { span: index, offset });
             };
             let dot = Dot { actor: range.actor, counter: range.after + offset };
-            if live.keys().next_back().is_some_and(|last| last >= dot) {
+            if live.last().is_some_and(|(last, _)| *last >= dot) {
                 return Err(Malformed::DotOrder { dot });
             }
             if let Some(value) = version.value.value()
@@ -143,24 +144,26 @@ impl TryFrom<Wire> for SiblingSet {
             if matches!(version.value.part(), Some(Part::Counter(counter)) if !counter.is_well_formed()) {
                 return Err(Malformed::Counter { dot });
             }
-            live.insert(dot, version);
             if let Some(scope) = scope {
-                scopes.insert(dot, scope);
+                scopes.reserve_exact(count - live.len());
+                scopes.push((dot, scope));
             }
+            live.push((dot, version));
         }
-        let mut past = ByDot::with_capacity(wire.past.len());
-        for (dot, remembered) in wire.past {
+        let live = ByDot::of_sorted(live);
+        let mut last = None;
+        for &(dot, _) in &wire.past {
             // A merge trusts these records, and would treat the version as superseded everywhere.
             let is_superseded = wire.known.covers(dot) && !live.contains_key(dot);
             if !is_superseded {
                 return Err(Malformed::NotSuperseded { dot });
             }
-            if past.keys().next_back().is_some_and(|last| last >= dot) {
+            if last.replace(dot) >= Some(dot) {
                 return Err(Malformed::DotOrder { dot });
             }
-            past.insert(dot, remembered);
         }
-        let mut set = Self { known: wire.known, live, past, scopes };
+        let mut set =
+            Self { known: wire.known, live, past: ByDot::of_sorted(wire.past), scopes: ByDot::of_sorted(scopes) };
         set.settle_duplicates();
         Ok(set)
     }

@@ -49,6 +49,11 @@ struct Duplicates {
     count: u32,
 }
 
+/// Returns the record that a live version would get if it were superseded now, if it has an idempotency key.
+fn record_of(dot: Dot, version: &Version) -> Option<(Dot, Remembered)> {
+    version.request.map(|name| (dot, Remembered { name, state: VersionState::Superseded, noticed_ms: 0 }))
+}
+
 impl SiblingSet {
     /// Returns the dot of the write with this idempotency key, live or superseded. Another write with the same key is a
     /// retry. Among several dots, prefers the greatest live one.
@@ -77,15 +82,15 @@ impl SiblingSet {
         let ms = |duration: Duration| u64::try_from(duration.as_millis()).unwrap_or(u64::MAX);
         let latest = now.0.saturating_add(ms(limits::CLOCK_DRIFT_MAX));
         let oldest = now.0.saturating_sub(ms(memory));
-        self.past.retain(|_, remembered| {
+        for remembered in self.past.values_mut() {
             let is_undated = remembered.noticed_ms == 0;
             // A time far in the future comes from a faulty clock, and the entry would never expire.
             let is_far_ahead = remembered.noticed_ms > latest;
             if is_undated || is_far_ahead {
                 remembered.noticed_ms = now.0;
             }
-            remembered.noticed_ms >= oldest
-        });
+        }
+        self.past.retain(|_, remembered| remembered.noticed_ms >= oldest);
         self.limit_requests();
     }
 
@@ -114,10 +119,8 @@ impl SiblingSet {
     /// Returns every dot that has an idempotency key, with the record that it has or would get if it were superseded
     /// now.
     fn named(&self) -> impl Iterator<Item = (Dot, Remembered)> {
-        let named = |(dot, version): (Dot, &Version)| {
-            version.request.map(|name| (dot, Remembered { name, state: VersionState::Superseded, noticed_ms: 0 }))
-        };
-        self.live.iter().filter_map(named).chain(self.past.iter().map(|(dot, remembered)| (dot, *remembered)))
+        let live = self.live.iter().filter_map(|(dot, version)| record_of(dot, version));
+        live.chain(self.past.as_slice().iter().copied())
     }
 
     /// Returns the state of a dot, or `None` if it is unknown or live.
@@ -132,7 +135,10 @@ impl SiblingSet {
     /// Merges the records of both sets, without applying the deduplication rules.
     pub(super) fn merged_past(&self, other: &Self) -> ByDot<Remembered> {
         let mut past = ByDot::new();
-        for (dot, named) in self.named().chain(other.named()) {
+        // A dot that is live in both sets gets no record.
+        let differing =
+            self.live.differences(&other.live).filter_map(|(dot, own, theirs)| record_of(dot, own.xor(theirs)?));
+        for (dot, named) in differing.chain(self.past.as_slice().iter().chain(other.past.as_slice()).copied()) {
             // A dot gets a record once either set knows it as superseded, and the later state wins.
             let Some(state) = self.state(dot).max(other.state(dot)) else { continue };
             let Remembered { name, noticed_ms, .. } = past.get(dot).copied().unwrap_or(named);
@@ -172,7 +178,8 @@ impl SiblingSet {
     pub(super) fn latest_requests(&self, seen: &VersionVector) -> impl Iterator<Item = (Dot, IdempotencyKey)> {
         let mut named: Vec<_> = self.named().filter(|(dot, _)| seen.covers(*dot)).collect();
         let order = |(dot, named): &(Dot, Remembered)| {
-            Reverse((self.contains(*dot), named.noticed_ms == 0, named.noticed_ms, *dot))
+            let is_live = !self.past.contains_key(*dot);
+            Reverse((is_live, named.noticed_ms == 0, named.noticed_ms, *dot))
         };
         if named.len() > limits::CONTEXT_REQUESTS_MAX {
             named.select_nth_unstable_by_key(limits::CONTEXT_REQUESTS_MAX, order);
@@ -188,9 +195,21 @@ impl SiblingSet {
         self.past.iter().filter(move |(_, named)| is_same(named)).map(|(dot, _)| dot)
     }
 
+    /// Returns `false` if all idempotency keys differ, as they nearly always do. Each field of a map may have one.
+    fn may_have_duplicates(&self) -> bool {
+        if self.live.len() + self.past.len() < 2 {
+            return false;
+        }
+        let names = self.live.values().filter_map(|version| version.request);
+        let mut prints: Vec<u64> =
+            names.chain(self.past.values().map(|past| past.name)).map(IdempotencyKey::fingerprint).collect();
+        prints.sort_unstable();
+        prints.windows(2).any(|pair| pair[0] == pair[1])
+    }
+
     /// Applies the two deduplication rules.
     pub(super) fn settle_duplicates(&mut self) {
-        if self.named().nth(1).is_none() {
+        if !self.may_have_duplicates() {
             return;
         }
         let mut names: BTreeMap<IdempotencyKey, Duplicates> = BTreeMap::new();

@@ -37,6 +37,12 @@ impl IdempotencyKey {
         own.insert(dot);
         Self::new(key, &own)
     }
+
+    /// Returns a number that is equal for equal idempotency keys, and rarely for others.
+    #[expect(clippy::cast_possible_truncation, reason = "half of a hash is enough")]
+    pub(super) const fn fingerprint(self) -> u64 {
+        self.key.0 as u64 ^ self.seen
+    }
 }
 
 /// The state of a version that is no longer live. Later states compare greater.

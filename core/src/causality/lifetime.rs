@@ -270,15 +270,16 @@ pub(crate) struct Timeline {
 impl Timeline {
     /// Works out when each cohort expires, by the steps in the module's documentation.
     pub(crate) fn of(set: &SiblingSet) -> Self {
-        let cuts = Cuts::of(set.live().map(|(dot, version)| (version, set.scope(dot))));
+        let cuts = Cuts::of(set.scoped().map(|(_, version, scope)| (version, scope)));
         let mut timeline = Self { cuts, ..Self::default() };
-        for (dot, version) in set.live() {
-            if let Some(cohort) = timeline.cohort_of(set, dot, version) {
-                timeline.add(cohort, (version.stamp, dot), version.value.expires_at());
+        let mut ttls = Vec::new();
+        for (dot, version, scope) in set.scoped() {
+            match timeline.cuts.cohort_of(dot, version, scope) {
+                Some(cohort) => timeline.add(cohort, (version.stamp, dot), version.value.expires_at()),
+                None => ttls.extend(Ttl::of_change(dot, version, scope)),
             }
         }
         // Each TTL overrides those before it, so the newest wins, in whatever order they have arrived.
-        let mut ttls: Vec<_> = set.live().filter_map(|(dot, one)| Ttl::of_change(dot, one, set.scope(dot))).collect();
         ttls.sort_unstable();
         timeline.newest_expiry = ttls.last().and_then(|ttl| ttl.expiry);
         timeline.add_counter(set, &ttls);
@@ -358,8 +359,8 @@ impl Timeline {
     }
 
     /// Returns the cohort of a plain value, member or field.
-    pub(crate) fn cohort_of(&self, set: &SiblingSet, dot: Dot, version: &Version) -> Option<Cohort> {
-        self.cuts.cohort_of(dot, version, set.scope(dot))
+    pub(crate) fn cohort_of(&self, dot: Dot, version: &Version, scope: Option<&Scope>) -> Option<Cohort> {
+        self.cuts.cohort_of(dot, version, scope)
     }
 
     fn counter_cohort(&self, created: WallTime, written: WallTime) -> Cohort {
@@ -405,7 +406,7 @@ impl Timeline {
     }
 
     /// Returns the time for which a live version of the set matters.
-    pub(super) fn lifetime(&self, set: &SiblingSet, dot: Dot, version: &Version) -> Lifetime {
+    pub(super) fn lifetime(&self, dot: Dot, version: &Version, scope: Option<&Scope>) -> Lifetime {
         let of = |cohort| self.get(cohort).map(|state| state.lifetime);
         let lifetime = match &version.value {
             // One version holds the increments of several cohorts, and is needed until the last of them expires.
@@ -417,7 +418,7 @@ impl Timeline {
             // If the newest is permanent, that addition needs none of them: without a TTL it is permanent too. They
             // then count as `Over`, which removes nothing while the key has data, but lets an empty key be collected.
             Content::Part(Part::Expiry(_)) => self.newest_expiry.map(Lifetime::Until),
-            _ => self.cohort_of(set, dot, version).and_then(of),
+            _ => self.cohort_of(dot, version, scope).and_then(of),
         };
         lifetime.unwrap_or(Lifetime::Over)
     }
@@ -428,6 +429,16 @@ impl SiblingSet {
     #[must_use]
     pub(crate) fn has_parts(&self) -> bool {
         self.live.values().any(|version| version.value.part().is_some())
+    }
+
+    /// Returns `true` if a live version has an expiry time. Without one, nothing in the set ever expires.
+    pub(crate) fn has_expiry(&self) -> bool {
+        self.live.values().any(|version| version.value.expires_at().is_some())
+    }
+
+    /// Returns `true` if a live version is a member or field.
+    fn has_entries(&self) -> bool {
+        self.live.values().any(|version| version.value.part().and_then(Part::entry).is_some())
     }
 
     /// Returns the live states of a counter.
@@ -481,8 +492,8 @@ impl SiblingSet {
     pub(crate) fn lifetimes(&self) -> impl Iterator<Item = (Dot, &Version, Lifetime)> {
         // Without parts there is no TTL change, so each version has its own expiry time.
         let timeline = self.has_parts().then(|| Timeline::of(self));
-        self.live().map(move |(dot, version)| match (&timeline, &version.value) {
-            (Some(timeline), _) => (dot, version, timeline.lifetime(self, dot, version)),
+        self.scoped().map(move |(dot, version, scope)| match (&timeline, &version.value) {
+            (Some(timeline), _) => (dot, version, timeline.lifetime(dot, version, scope)),
             (None, Content::Deleted) => (dot, version, Lifetime::Over),
             (None, content) => (dot, version, Lifetime::of(content.expires_at())),
         })
@@ -496,7 +507,7 @@ impl SiblingSet {
     /// Returns `true` if the key was written and only tombstones are live.
     #[must_use]
     pub fn is_deleted(&self) -> bool {
-        self.lifetime() == Some(Lifetime::Over)
+        !self.has_entries() && self.lifetime() == Some(Lifetime::Over)
     }
 
     /// Returns `true` if the key was written and every live version is a tombstone or has expired by `at`.
@@ -512,12 +523,12 @@ impl SiblingSet {
     /// Returns the latest expiry time of the live versions, or `None` if none expires or a value has no expiry time.
     #[must_use]
     pub fn expires_at(&self) -> Option<WallTime> {
-        self.lifetime()?.expiry()
+        if self.has_expiry() { self.lifetime()?.expiry() } else { None }
     }
 
     /// Returns the times at which a part of a key with a CRDT expires, and the rest does not.
     pub fn partial_expiries(&self) -> BTreeSet<WallTime> {
-        if !self.has_parts() || self.live.values().all(|version| version.value.expires_at().is_none()) {
+        if !self.has_parts() || !self.has_expiry() {
             return BTreeSet::new();
         }
         let timeline = Timeline::of(self);
@@ -535,7 +546,7 @@ impl SiblingSet {
     /// tombstones, so the set still has the same digest as the other replicas.
     pub(crate) fn expire(&mut self, at: WallTime) -> bool {
         // A part may extend the TTL of a value, or count from it.
-        if self.has_parts() {
+        if self.has_parts() || self.is_plain_and_live(at) {
             return false;
         }
         let mut changed = false;

@@ -1,9 +1,9 @@
 //! The reader's view of a sibling set: the parts of each CRDT become one value, and each value gets the expiry time
 //! that applies to it. For responses only; storing it would drop versions that no writer has seen.
 
-use alloc::collections::BTreeMap;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
+use core::cmp::Reverse;
 use core::fmt::Write;
 
 use super::by_dot::ByDot;
@@ -18,12 +18,24 @@ impl SiblingSet {
     /// is checked, so if it has expired, no older version reappears.
     #[must_use]
     pub fn resolved(self, at: WallTime, last_writer_wins: bool) -> Self {
-        let mut set = if self.has_parts() { self.with_merged_parts(at, last_writer_wins) } else { self };
-        if last_writer_wins {
-            set = set.collapsed();
+        if self.has_parts() {
+            return self.resolved_by(&Timeline::of(&self), at, last_writer_wins);
         }
-        set.expire(at);
-        set
+        self.without_hidden_values(at, last_writer_wins)
+    }
+
+    /// Like [`Self::resolved`], for a caller that has the set's timeline.
+    pub(crate) fn resolved_by(&self, timeline: &Timeline, at: WallTime, last_writer_wins: bool) -> Self {
+        let set = if self.has_parts() { self.with_merged_parts(timeline, at, last_writer_wins) } else { self.clone() };
+        set.without_hidden_values(at, last_writer_wins)
+    }
+
+    fn without_hidden_values(mut self, at: WallTime, last_writer_wins: bool) -> Self {
+        if last_writer_wins {
+            self = self.collapsed();
+        }
+        self.expire(at);
+        self
     }
 
     /// Returns the one value of a resolved set for a client that cannot handle siblings: the newest, or `None` if that
@@ -87,13 +99,13 @@ impl SiblingSet {
     }
 
     /// Returns the set with one version for each type of CRDT, and with the TTL changes applied to all values.
-    fn with_merged_parts(&self, at: WallTime, last_writer_wins: bool) -> Self {
-        let timeline = Timeline::of(self);
+    fn with_merged_parts(&self, timeline: &Timeline, at: WallTime, last_writer_wins: bool) -> Self {
         let newest_plain = self.newest_plain().map(|(dot, _)| dot);
         let is_shown = |dot| !last_writer_wins || Some(dot) == newest_plain;
         let plain = self.live().filter(|(dot, version)| version.value.part().is_none() && is_shown(*dot));
-        let mut live: ByDot<Version> =
-            plain.map(|(dot, version)| (dot, with_lifetime(version, timeline.lifetime(self, dot, version)))).collect();
+        let mut live: ByDot<Version> = plain
+            .map(|(dot, version)| (dot, with_lifetime(version, timeline.lifetime(dot, version, self.scope(dot)))))
+            .collect();
         for kind in [CrdtType::Counter, CrdtType::Set, CrdtType::Map] {
             let (shown, expired): (Vec<&CohortState>, _) =
                 timeline.of_type(Some(kind)).partition(|state| state.is_live(at));
@@ -103,11 +115,11 @@ impl SiblingSet {
             let lifetime = cohorts.iter().map(|state| state.lifetime).fold(Lifetime::Over, Lifetime::max);
             let version = if kind == CrdtType::Counter {
                 // An expired counter must not absorb a live value.
-                let base = if shown.is_empty() { None } else { self.base(&timeline, at, last_writer_wins) };
+                let base = if shown.is_empty() { None } else { self.base(timeline, at, last_writer_wins) };
                 let sum = timeline.live_sum(at);
                 merged_counter(sum, timestamp, lifetime, base.map(|(dot, _)| dot), &mut live)
             } else {
-                merged_version(kind, self.collection_json(kind, &timeline, &shown), timestamp, lifetime)
+                merged_version(kind, self.collection_json(kind, timeline, &shown), timestamp, lifetime)
             };
             // A CRDT has survived the deletes beside it, so no tombstone may win over it. One with a scope stays where
             // siblings are kept, to hide older plain values from `newest_value`.
@@ -123,27 +135,27 @@ impl SiblingSet {
 
     /// Returns these cohorts of a set or map. Of the concurrent values of a field, the newest is shown.
     fn collection_json(&self, kind: CrdtType, timeline: &Timeline, shown: &[&CohortState]) -> String {
-        let mut entries: BTreeMap<&str, (Timestamp, &Part)> = BTreeMap::new();
-        for (dot, version) in self.live() {
-            let cohort = timeline.cohort_of(self, dot, version);
+        let mut entries: Vec<(&str, Timestamp, &Part)> = Vec::with_capacity(self.len());
+        for (dot, version, scope) in self.scoped() {
             let Some(part) = version.value.part() else { continue };
             let Some((_, name)) = part.entry() else { continue };
-            let is_shown = shown.iter().any(|state| Some(state.cohort) == cohort);
-            if !is_shown {
-                continue;
+            let cohort = timeline.cohort_of(dot, version, scope);
+            if shown.iter().any(|state| Some(state.cohort) == cohort) {
+                entries.push((name, version.stamp, part));
             }
-            let entry = entries.entry(name).or_insert((version.stamp, part));
-            *entry = (version.stamp, part).max(*entry);
         }
+        entries.sort_unstable_by_key(|&(name, timestamp, part)| (name, Reverse((timestamp, part))));
+        entries.dedup_by_key(|(name, ..)| *name);
         let (open, close) = if kind == CrdtType::Set { ('[', ']') } else { ('{', '}') };
         let mut json = String::from(open);
-        for (index, (name, (_, part))) in entries.into_iter().enumerate() {
+        for (index, (name, _, part)) in entries.into_iter().enumerate() {
             if index > 0 {
                 json.push(',');
             }
             push_json_string(&mut json, name);
             if let Part::Field(_, value) = part {
-                json.extend([":", value]);
+                json.push(':');
+                json.push_str(value);
             }
         }
         json.push(close);
@@ -190,7 +202,9 @@ fn merged_version(kind: CrdtType, json: String, timestamp: Timestamp, lifetime: 
 
 fn push_json_string(json: &mut String, text: &str) {
     json.push('"');
-    for character in text.chars() {
+    let plain = text.bytes().position(|byte| matches!(byte, b'"' | b'\\' | ..b' ')).unwrap_or(text.len());
+    json.push_str(&text[..plain]);
+    for character in text[plain..].chars() {
         match character {
             '"' | '\\' => json.extend(['\\', character]),
             '\n' => json.push_str("\\n"),

@@ -33,19 +33,25 @@ pub struct Version {
 }
 
 impl Version {
-    /// Joins another version with the same dot into this one. Returns `true` if this one changed. The greater
-    /// content wins, which restores a value that this replica has dropped.
-    fn join(&mut self, other: &Self) -> bool {
-        let is_less = (self.stamp, &self.value) < (other.stamp, &other.value);
-        if is_less {
-            self.stamp = other.stamp;
-            self.value.clone_from(&other.value);
-        }
-        let request = self.request.max(other.request);
-        let is_request_changed = request != self.request;
-        self.request = request;
-        is_less || is_request_changed
+    /// Joins two versions with the same dot. The greater content wins, which restores a value that one replica has
+    /// dropped.
+    fn joined(&self, other: &Self) -> Self {
+        let greater = if (self.stamp, &self.value) < (other.stamp, &other.value) { other } else { self };
+        Self { request: self.request.max(other.request), ..greater.clone() }
     }
+}
+
+/// What a merge does to the live versions of a set.
+#[derive(Default)]
+struct LiveChanges {
+    /// The dots of the versions that it removes, in order.
+    superseded: Vec<Dot>,
+    /// The versions that it adds or changes.
+    written: Vec<(Dot, Version)>,
+    /// The number of those that it adds.
+    adopted: usize,
+    /// True if the result differs from the other set's live versions.
+    differs_from_other: bool,
 }
 
 /// A sibling set would exceed a limit that correct nodes stay within. No state changes.
@@ -142,8 +148,22 @@ impl SiblingSet {
         }
     }
 
-    pub(super) fn drop_superseded_scopes(&mut self) {
-        self.scopes.retain(|dot, _| self.live.contains_key(dot));
+    /// Yields the live versions with their scopes, ordered by dot.
+    pub(crate) fn scoped(&self) -> impl Iterator<Item = (Dot, &Version, Option<&Scope>)> {
+        // Only live versions have scopes, so reading both in order finds each.
+        let mut scopes = self.scopes.as_slice();
+        self.live.as_slice().iter().map(move |(dot, version)| match scopes {
+            [(scoped, scope), rest @ ..] if scoped == dot => {
+                scopes = rest;
+                (*dot, version, Some(scope))
+            }
+            _ => (*dot, version, None),
+        })
+    }
+
+    /// Yields the dots that are live here, and not in `other`.
+    pub(crate) fn dots_missing_from<'a>(&'a self, other: &'a Self) -> impl Iterator<Item = Dot> {
+        self.live.differences(&other.live).filter(|(.., theirs)| theirs.is_none()).map(|(dot, ..)| dot)
     }
 
     /// Merges all sets, skipping any that would exceed a [`SetLimit`].
@@ -174,41 +194,80 @@ impl SiblingSet {
             known.merge(&other.known);
             check_ranges(&known)?;
         }
-        let adopted = other.live.keys().filter(|dot| !self.known.covers(*dot)).count();
-        let kept = self.live.keys().filter(|dot| !other.is_covered(*dot)).count();
-        if adopted > 0 && kept + adopted > limits::SIBLINGS_WIRE_MAX {
-            return Err(SetLimit::Siblings { found: kept + adopted });
+        let changes = self.live_changes(other);
+        let found = self.live.len() - changes.superseded.len() + changes.adopted;
+        if changes.adopted > 0 && found > limits::SIBLINGS_WIRE_MAX {
+            return Err(SetLimit::Siblings { found });
         }
         let past = self.merged_past(other);
         if past.len() > limits::REQUESTS_WIRE_MAX {
             return Err(SetLimit::Requests { found: past.len() });
         }
 
-        let mut changed = kept < self.live.len();
-        // A version goes only if the other set knows it as superseded. One that the other has never seen is concurrent,
-        // and stays as a sibling (Dynamo, section 4.4).
-        self.live.retain(|dot, _| !other.is_covered(dot));
-        for (dot, version) in other.live.iter() {
-            match self.live.get_mut(dot) {
-                Some(own) => changed |= own.join(version),
-                None if !self.known.covers(dot) => self.live.insert(dot, version.clone()),
-                // It is superseded here, and adopting it would undo an overwrite or a delete.
-                None => {}
-            }
+        let mut changed = !changes.superseded.is_empty() || !changes.written.is_empty();
+        if changes.differs_from_other {
+            self.live.retain(|dot, _| changes.superseded.binary_search(&dot).is_err());
+            changes.written.into_iter().for_each(|(dot, version)| self.live.insert(dot, version));
+        } else {
+            // A write usually includes all that its replicas hold.
+            self.live = other.live.clone();
         }
-        self.drop_superseded_scopes();
-        for (dot, scope) in other.scopes.iter() {
-            // The greater scope wins, so that the order of merges does not matter.
-            if self.contains(dot) && self.scope(dot) < Some(scope) {
-                self.scopes.insert(dot, scope.clone());
-                changed = true;
-            }
-        }
+        changed |= self.merge_scopes(other);
         changed |= self.known.merge(&other.known);
         let past_before = core::mem::replace(&mut self.past, past);
         self.settle_duplicates();
         self.assert_consistent();
         Ok(changed || self.past != past_before)
+    }
+
+    fn live_changes(&self, other: &Self) -> LiveChanges {
+        let mut changes = LiveChanges::default();
+        for (dot, own, theirs) in self.live.differences(&other.live) {
+            match (own, theirs) {
+                // A version goes only if the other set knows it as superseded. One that the other has never seen is
+                // concurrent, and stays as a sibling (Dynamo, section 4.4).
+                (Some(_), None) if other.known.covers(dot) => changes.superseded.push(dot),
+                // One that is known here is superseded, and adopting it would undo an overwrite or a delete.
+                (None, Some(theirs)) if !self.known.covers(dot) => {
+                    changes.adopted += 1;
+                    changes.written.push((dot, theirs.clone()));
+                }
+                (Some(own), Some(theirs)) => {
+                    let joined = own.joined(theirs);
+                    changes.differs_from_other |= joined != *theirs;
+                    if joined != *own {
+                        changes.written.push((dot, joined));
+                    }
+                }
+                _ => changes.differs_from_other = true,
+            }
+        }
+        changes
+    }
+
+    /// Merges the scopes, after the live versions. Returns `true` if a live version has got another.
+    fn merge_scopes(&mut self, other: &Self) -> bool {
+        let (mut dropped, mut adopted) = (Vec::new(), Vec::new());
+        let mut differs_from_other = false;
+        for (dot, own, theirs) in self.scopes.differences(&other.scopes) {
+            match theirs {
+                _ if !self.contains(dot) => {
+                    dropped.push(dot);
+                    differs_from_other |= theirs.is_some();
+                }
+                // The greater scope wins, so that the order of merges does not matter.
+                Some(scope) if own < theirs => adopted.push((dot, scope.clone())),
+                _ => differs_from_other = true,
+            }
+        }
+        let changed = !adopted.is_empty();
+        if differs_from_other {
+            self.scopes.retain(|dot, _| dropped.binary_search(&dot).is_err());
+            adopted.into_iter().for_each(|(dot, scope)| self.scopes.insert(dot, scope));
+        } else {
+            self.scopes = other.scopes.clone();
+        }
+        changed
     }
 
     /// Accepts a write at the actor's own store. The version becomes live under its dot and supersedes everything that
@@ -270,8 +329,10 @@ impl SiblingSet {
         check_ranges(&known)?;
 
         self.known = known;
-        self.remember_overwritten(context, version.request.map(|name| name.key));
-        self.supersede(|live| context.covers(live));
+        if !context.is_empty() {
+            self.remember_overwritten(context, version.request.map(|name| name.key));
+            self.supersede(|live| context.covers(live));
+        }
         self.live.insert(dot, version);
         self.settle_duplicates();
         self.assert_consistent();
@@ -302,8 +363,11 @@ impl SiblingSet {
     pub(crate) fn supersede(&mut self, is_dead: impl Fn(Dot) -> bool) -> bool {
         let before = self.live.len();
         self.live.retain(|dot, _| !is_dead(dot));
-        self.drop_superseded_scopes();
-        self.live.len() < before
+        let changed = self.live.len() < before;
+        if changed {
+            self.scopes.retain(|dot, _| !is_dead(dot));
+        }
+        changed
     }
 
     /// Returns the causal context of a read of all live versions. A write with this context replaces exactly these
@@ -331,6 +395,11 @@ impl SiblingSet {
             seen.insert(dot);
         }
         seen
+    }
+
+    /// Returns the dot's version, if it is live here.
+    pub(crate) fn version(&self, dot: Dot) -> Option<&Version> {
+        self.live.get(dot)
     }
 
     /// Returns `true` if the dot's version is live here.
@@ -361,6 +430,11 @@ impl SiblingSet {
     pub fn value_bytes(&self) -> u64 {
         let bytes = self.live.values().map(|version| version.value.bytes());
         u64::try_from(bytes.sum::<usize>()).unwrap_or(u64::MAX)
+    }
+
+    /// Returns the memory of the live versions without their values, in bytes.
+    pub(crate) fn record_bytes(&self) -> u64 {
+        (self.len() * (size_of::<(Dot, Version)>() + size_of::<(Dot, Scope)>())) as u64
     }
 
     /// Returns `true` if no version is live: as far as this replica knows, the key was never written.
@@ -438,7 +512,7 @@ impl SiblingSet {
             return false;
         }
         // Equal histories are not enough: the other set may know that a version which is live here is superseded.
-        let has_superseded_version = self.live.keys().any(|dot| other.is_covered(dot));
+        let has_superseded_version = self.dots_missing_from(other).any(|dot| other.known.covers(dot));
         if has_superseded_version {
             return false;
         }
@@ -565,6 +639,10 @@ mod tests {
                     set.past.insert(dot, Remembered { name, state, noticed_ms });
                 }
             }
+            for (dot, version) in set.clone().live() {
+                let is_scoped = version.value == Content::Deleted && version.stamp.wall_ms > 0;
+                set.set_scope(dot, is_scoped.then_some(Scope::Tombstone(version.stamp)));
+            }
             set.settle_duplicates();
             set
         })
@@ -574,6 +652,7 @@ mod tests {
         let mut merged = one.clone();
         let changed = merged.merge(other).expect("few dot ranges");
         assert_eq!(changed, merged != *one, "merge reports whether the set changed");
+        assert!(merged.scopes.keys().all(|dot| merged.contains(dot)), "only live versions have scopes");
         merged
     }
 

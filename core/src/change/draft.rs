@@ -1,14 +1,14 @@
 //! A sibling set while changes are applied to it. Members and fields are indexed once, so that the cost of each change
 //! does not depend on their number.
 
-use alloc::collections::BTreeMap;
+use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
 use core::mem;
 
 use super::Text;
+use super::entries::{Entries, Entry};
 use crate::causality::{
-    Cohort, Content, CrdtType, Cuts, Dot, FreshDot, Part, Scope, SiblingSet, Timestamp, UpdateError, Version,
-    VersionVector,
+    Cohort, Content, Cuts, Dot, FreshDot, Part, Scope, SiblingSet, Timestamp, UpdateError, Version, VersionVector,
 };
 use crate::time::WallTime;
 
@@ -27,37 +27,16 @@ impl From<Content> for NewVersion {
     }
 }
 
-type ScopedVersion = (Version, Option<Scope>);
-
-/// A version of a member or field.
-#[derive(Clone, Copy)]
-pub(super) struct Entry {
-    pub(super) dot: Dot,
-    pub(super) cohort: Cohort,
-    bytes: usize,
-}
-
-/// The size of some cohorts together. A name counts once, with its largest version.
-#[derive(Default)]
-struct Size {
-    cohorts: Vec<Cohort>,
-    names: usize,
-    bytes: usize,
-}
-
 #[derive(Default)]
 pub(crate) struct Draft {
     /// The set as of the last commit, and what has happened since.
     set: SiblingSet,
     added: Vec<(FreshDot, Version, Option<Scope>)>,
     replaced: VersionVector,
-    /// The members and fields of each cohort, oldest first.
-    entries: BTreeMap<Cohort, BTreeMap<(Timestamp, Dot), ScopedVersion>>,
-    places: BTreeMap<Dot, (Cohort, Timestamp)>,
-    names: BTreeMap<Text, Vec<Entry>>,
+    /// The members and fields.
+    pub(super) entries: Entries,
     /// All other versions.
-    others: BTreeMap<Dot, ScopedVersion>,
-    size: Size,
+    others: BTreeSet<Dot>,
     /// The cuts by which the members and fields are indexed, and the latest time at which one was written.
     cuts: Cuts,
     last_written: WallTime,
@@ -65,10 +44,10 @@ pub(crate) struct Draft {
 
 impl Draft {
     pub(crate) fn of(set: SiblingSet) -> Self {
-        let cuts = Cuts::of(set.live().map(|(dot, version)| (version, set.scope(dot))));
+        let cuts = Cuts::of(set.scoped().map(|(_, version, scope)| (version, scope)));
         let mut draft = Self { cuts, ..Self::default() };
-        set.live().for_each(|(dot, version)| draft.index(dot, version.clone(), set.scope(dot).cloned()));
-        Self { set, ..draft }
+        let entries = Entries::of(set.scoped().filter_map(|(dot, version, scope)| draft.note(dot, version, scope)));
+        Self { set, entries, ..draft }
     }
 
     /// Returns the set without the changes since the last commit.
@@ -85,54 +64,51 @@ impl Draft {
     }
 
     pub(crate) fn add(&mut self, fresh: FreshDot, version: Version, scope: Option<Scope>) {
-        self.index(fresh.dot(), version.clone(), scope.clone());
+        if let Some((name, entry)) = self.note(fresh.dot(), &version, scope.as_ref()) {
+            self.entries.insert(name, entry);
+        }
         self.added.push((fresh, version, scope));
+    }
+
+    /// Records a version. Returns it with its name if it is a member or field, which the caller must index.
+    fn note<'a>(&mut self, dot: Dot, version: &'a Version, scope: Option<&Scope>) -> Option<(&'a Text, Entry)> {
+        let entry = Entry::of(&self.cuts, dot, version, scope);
+        if entry.is_some() {
+            self.last_written = self.last_written.max(Scope::entry_times(scope).1);
+        } else {
+            self.others.insert(dot);
+        }
+        entry
     }
 
     pub(crate) fn replace(&mut self, dot: Dot) {
         self.replaced.insert(dot);
         self.others.remove(&dot);
-        let place = self.places.remove(&dot);
-        let version = place.and_then(|(cohort, timestamp)| self.entries.get_mut(&cohort)?.remove(&(timestamp, dot)));
-        if let Some((_, name)) = version.as_ref().and_then(|(version, _)| entry_of(version)) {
-            self.update_name(name, |entries| entries.retain(|entry| entry.dot != dot));
+        let entry = self.get(dot).and_then(|(_, version, _)| version.value.part()).and_then(Part::entry);
+        if let Some(name) = entry.map(|(_, name)| name.clone()) {
+            self.entries.remove(&name, dot);
         }
     }
 
-    fn index(&mut self, dot: Dot, version: Version, scope: Option<Scope>) {
-        let Some((kind, name)) = entry_of(&version) else {
-            self.others.insert(dot, (version, scope));
-            return;
-        };
-        let (created, written) = Scope::entry_times(scope.as_ref());
-        let cohort = self.cuts.cohort(kind, created, written);
-        self.last_written = self.last_written.max(written);
-        self.update_name(name, |entries| entries.push(Entry { dot, cohort, bytes: version.value.bytes() }));
-        self.places.insert(dot, (cohort, version.stamp));
-        self.entries.entry(cohort).or_default().insert((version.stamp, dot), (version, scope));
-    }
-
-    fn update_name(&mut self, name: &Text, update: impl FnOnce(&mut Vec<Entry>)) {
-        let (entries, size) = (self.names.entry(name.clone()).or_default(), &mut self.size);
-        let before = largest(entries, &size.cohorts);
-        update(entries);
-        let after = largest(entries, &size.cohorts);
-        size.names = size.names + usize::from(after.is_some()) - usize::from(before.is_some());
-        size.bytes = size.bytes + after.unwrap_or(0) - before.unwrap_or(0);
+    /// Returns a version that was live at the last commit, or has been added since.
+    fn get(&self, dot: Dot) -> Option<(Dot, &Version, Option<&Scope>)> {
+        // New dots increase.
+        match self.added.binary_search_by_key(&dot, |(fresh, ..)| fresh.dot()) {
+            Ok(index) => Some((dot, &self.added[index].1, self.added[index].2.as_ref())),
+            Err(_) => Some((dot, self.set.version(dot)?, self.set.scope(dot))),
+        }
     }
 
     /// Indexes the members and fields again if a change of the TTLs has moved some to another cohort.
     pub(super) fn update_cohorts(&mut self) {
-        let cuts = Cuts::of(self.others.values().map(|(version, scope)| (version, scope.as_ref())));
-        let has_moved = cuts.upto(self.last_written) != self.cuts.upto(self.last_written);
-        self.cuts = cuts;
-        if has_moved {
-            self.names.clear();
-            self.size = Size::default();
-            for ((_, dot), (version, scope)) in mem::take(&mut self.entries).into_values().flatten() {
-                self.index(dot, version, scope);
-            }
+        let others = self.others.iter().filter_map(|dot| self.get(*dot));
+        let cuts = Cuts::of(others.map(|(_, version, scope)| (version, scope)));
+        if cuts.upto(self.last_written) != self.cuts.upto(self.last_written) {
+            let versions = self.entries.dots().filter_map(|dot| self.get(dot));
+            self.entries =
+                Entries::of(versions.filter_map(|(dot, version, scope)| Entry::of(&cuts, dot, version, scope)));
         }
+        self.cuts = cuts;
     }
 
     /// Returns a time after which no member or field was written.
@@ -141,39 +117,14 @@ impl Draft {
     }
 
     /// Returns the set with only the newest member or field of each cohort. Its types and lifetimes are the same.
-    pub(super) fn outline(&self) -> SiblingSet {
-        let newest = self.entries.values().filter_map(BTreeMap::last_key_value);
-        let newest = newest.map(|((_, dot), (version, scope))| (*dot, version.clone(), scope.clone()));
-        let others = self.others.iter().map(|(dot, (version, scope))| (*dot, version.clone(), scope.clone()));
-        SiblingSet::excerpt(others.chain(newest))
-    }
-
-    /// Returns the versions of the members and fields with this name.
-    pub(super) fn named(&self, name: &Text) -> &[Entry] {
-        self.names.get(name).map_or(&[], Vec::as_slice)
+    pub(crate) fn outline(&self) -> SiblingSet {
+        let versions = self.others.iter().copied().chain(self.entries.newest()).filter_map(|dot| self.get(dot));
+        SiblingSet::excerpt(versions.map(|(dot, version, scope)| (dot, version.clone(), scope.cloned())))
     }
 
     /// Yields the versions of a cohort. A counter has none of its own.
     pub(super) fn dots_of(&self, cohort: Cohort) -> impl Iterator<Item = Dot> {
         let value = if let Cohort::Value(dot) = cohort { Some(dot) } else { None };
-        self.entries.get(&cohort).into_iter().flat_map(BTreeMap::keys).map(|(_, dot)| *dot).chain(value)
+        self.entries.dots_of(cohort).chain(value)
     }
-
-    /// Returns the number of names in these cohorts, and their bytes.
-    pub(super) fn size(&mut self, cohorts: &[Cohort]) -> (usize, usize) {
-        if self.size.cohorts != cohorts {
-            let sizes = self.names.values().filter_map(|entries| largest(entries, cohorts));
-            self.size = Size { cohorts: cohorts.to_vec(), names: sizes.clone().count(), bytes: sizes.sum() };
-        }
-        (self.size.names, self.size.bytes)
-    }
-}
-
-fn entry_of(version: &Version) -> Option<(CrdtType, &Text)> {
-    version.value.part().and_then(Part::entry)
-}
-
-/// Returns the size of the largest version that a name has in these cohorts.
-pub(super) fn largest(entries: &[Entry], cohorts: &[Cohort]) -> Option<usize> {
-    entries.iter().filter(|entry| cohorts.contains(&entry.cohort)).map(|entry| entry.bytes).max()
 }

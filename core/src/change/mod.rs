@@ -2,6 +2,7 @@
 //! concerns, so concurrent changes merge. `plan` works out those versions; [`crate::causality::Part`] describes them.
 
 mod draft;
+mod entries;
 mod overwrite;
 mod plan;
 mod removal;

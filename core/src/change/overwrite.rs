@@ -27,7 +27,7 @@ impl Overwrite {
         // The dots that are removed without entering `replaces`.
         let mut superseded = BTreeSet::<Dot>::new();
         for (dot, version) in set.live() {
-            let Some(cohort) = timeline.cohort_of(set, dot, version) else { continue };
+            let Some(cohort) = timeline.cohort_of(dot, version, set.scope(dot)) else { continue };
             match cohort {
                 Cohort::Value(_) if expired.contains(&cohort) => {
                     replaces.insert(dot);
@@ -92,7 +92,7 @@ pub(crate) fn tombstone_scope(set: &SiblingSet, replaces: &VersionVector, parts:
     let replaced =
         set.live().filter(|(dot, _)| replaces.covers(*dot)).filter_map(|(dot, version)| match version.value {
             Content::Deleted => set.scope(dot).cloned(),
-            _ => timeline.cohort_of(set, dot, version).map(|_| Scope::Tombstone(version.stamp)),
+            _ => timeline.cohort_of(dot, version, set.scope(dot)).map(|_| Scope::Tombstone(version.stamp)),
         });
     let mut left = set.counter();
     for part in parts {

@@ -6,7 +6,7 @@ use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::string::ToString;
 use alloc::vec::Vec;
 
-use super::draft::{Draft, NewVersion, largest};
+use super::draft::{Draft, NewVersion};
 use super::removal::ttl_dots;
 use super::{Change, Edit, Expiry, Resolution, Rules, Sibling, SiblingValue, check_size};
 use crate::causality::{
@@ -173,7 +173,7 @@ impl<'a> Planner<'a> {
         let outline = draft.outline();
         let last_writer_wins = rules.resolution == Resolution::LastWriterWins;
         let timeline = Timeline::of(&outline);
-        let resolved = outline.clone().resolved(rules.now, last_writer_wins);
+        let resolved = outline.resolved_by(&timeline, rules.now, last_writer_wins);
         let has_siblings = rules.resolution == Resolution::Siblings;
         let newest = if has_siblings { resolved.values().first().copied() } else { resolved.newest_value() };
         let shown = newest.and_then(|(dot, version)| {
@@ -321,20 +321,20 @@ impl<'a> Planner<'a> {
         let kind = collection_type(edit, self.shown.as_ref().map(|shown| shown.kind))?;
         let is_edited = |cohort: &Cohort| cohort.crdt_type() == kind;
         let live: Vec<Cohort> = self.live().map(|state| state.cohort).filter(is_edited).collect();
-        let (mut names, mut bytes) = self.draft.size(&live);
+        let (mut names, mut bytes) = self.draft.entries.size(&live);
         // The number of versions that the edit replaces in each cohort.
         let mut replaced = BTreeMap::<Cohort, usize>::new();
         let written = edit.written().map(|(name, bytes)| (name, Some(bytes)));
         let removed = edit.removed().into_iter().flatten().map(|name| (name, None));
         // `before` and `after` are the size of the member or field, or `None` if it is absent.
         for (name, after) in written.chain(removed) {
-            let before = largest(self.draft.named(name), &live);
+            let before = self.draft.entries.largest(name, &live);
             names = names + usize::from(after.is_some()) - usize::from(before.is_some());
             bytes = bytes + after.unwrap_or(0) - before.unwrap_or(0);
             let is_added_or_removed = before.is_some() != after.is_some();
             self.plan.count += u32::from(is_added_or_removed);
             // Emptying an expired cohort would remove its TTL, and revive what others have added to it.
-            for entry in self.draft.named(name).iter().filter(|entry| live.contains(&entry.cohort)) {
+            for entry in self.draft.entries.named(name, &live) {
                 self.plan.replaced.insert(entry.dot);
                 *replaced.entry(entry.cohort).or_default() += 1;
             }

@@ -113,8 +113,8 @@ impl Rules {
     fn unconfirmed_sizes(&self, set: &SiblingSet, timeline: &Timeline) -> BTreeMap<Lifetime, Size> {
         let unconfirmed = timeline.cohorts().filter(|state| self.is_unconfirmed(state));
         let mut sizes: BTreeMap<Lifetime, Size> = unconfirmed.map(|state| (state.lifetime, Size::default())).collect();
-        for (dot, version) in set.live() {
-            if let Some(cohort) = timeline.cohort_of(set, dot, version)
+        for (dot, version, scope) in set.scoped() {
+            if let Some(cohort) = timeline.cohort_of(dot, version, scope)
                 && let Some(state) = timeline.get(cohort)
                 && let Some(size) = sizes.get_mut(&state.lifetime)
             {

@@ -73,6 +73,8 @@ pub(super) struct LoadQueue {
     keys: BTreeMap<Key, bool>,
     value_bytes: u64,
     retried_at: Time,
+    /// True if the last retry has left waiters untried.
+    is_unfinished: bool,
 }
 
 impl LoadQueue {
@@ -112,9 +114,16 @@ impl LoadQueue {
         self.waiters.push_back((cause, waiter));
     }
 
+    /// Takes back waiters that were not retried. Their rows may be loaded, so the next retry is due at once.
+    pub(super) fn put_back(&mut self, untried: VecDeque<(Option<EventId>, Waiter)>) {
+        self.is_unfinished = !untried.is_empty();
+        untried.into_iter().for_each(|(cause, waiter)| self.push(cause, waiter));
+    }
+
     /// Removes all waiters, oldest first, if their retry is due.
     pub(super) fn take(&mut self, now: Time) -> VecDeque<(Option<EventId>, Waiter)> {
-        if now.since(self.retried_at) < Duration::from_millis(self.waiters.len() as u64 / RETRIES_PER_MS) {
+        let pause = Duration::from_millis(self.waiters.len() as u64 / RETRIES_PER_MS);
+        if !self.is_unfinished && now.since(self.retried_at) < pause {
             return VecDeque::new();
         }
         core::mem::replace(self, Self { retried_at: now, ..Self::default() }).waiters

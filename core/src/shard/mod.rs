@@ -176,9 +176,13 @@ impl<S: Storage> Shard<S> {
         self.serve_once_loaded(from, slice, message);
     }
 
-    /// Retries everything that waits for rows, in order.
+    /// Retries what waits for rows, in order, until it has loaded as much as one step may.
     fn resume_loaded(&mut self) {
-        for (cause, waiter) in self.context.loading.take(self.context.effects.now) {
+        let loaded_max = self.context.loaded_bytes() + crate::limits::STEP_LOADED_BYTES_MAX;
+        let mut waiters = self.context.loading.take(self.context.effects.now);
+        while self.context.loaded_bytes() < loaded_max
+            && let Some((cause, waiter)) = waiters.pop_front()
+        {
             self.context.effects.cause = cause;
             match waiter {
                 Waiter::Message { from, slice, message } => self.serve_once_loaded(&from, slice, message),
@@ -186,6 +190,7 @@ impl<S: Storage> Shard<S> {
             }
             self.run_tasks();
         }
+        self.context.loading.put_back(waiters);
     }
 
     fn serve_once_loaded(&mut self, from: &NodeId, slice: Slice, message: ShardMessage) {

@@ -5,7 +5,7 @@
 //! each of them would start a new run of the counter.
 
 use alloc::boxed::Box;
-use alloc::collections::BTreeMap;
+use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 use core::time::Duration;
@@ -116,7 +116,7 @@ impl<S: Storage> Coordinator<'_, S> {
     /// Removes expired data before the changes are applied: what all owners have confirmed, and what exceeds the limits
     /// on unconfirmed data (`change/removal.rs`).
     fn remove_expired(&mut self, batch: &mut Batch) -> Result<(), MintError> {
-        let set = batch.draft.committed();
+        let set = &batch.draft.outline();
         let rules = &batch.rules;
         let not_ready = |reason: &str| Err(RequestError::NotReady { reason: reason.into() }.into());
         let now = rules.now.max(rules.confirmed);
@@ -132,7 +132,9 @@ impl<S: Storage> Coordinator<'_, S> {
             );
         }
         self.confirm_expired(set, rules)?;
-        if let Some(plan) = Plan::cleanup(&mut batch.draft, rules) {
+        if set.has_expiry()
+            && let Some(plan) = Plan::cleanup(&mut batch.draft, rules)
+        {
             self.execute(plan, None, batch)?;
         }
         Ok(())
@@ -143,7 +145,8 @@ impl<S: Storage> Coordinator<'_, S> {
         let requests = iter::once(&operation.request).chain(operation.combined.iter().map(|other| &other.request));
         let changes: Vec<_> = requests.filter_map(|one| Some((one.change()?.clone(), one.request_key()))).collect();
         let mut done: BTreeMap<RequestKey, Dot> = BTreeMap::new();
-        for (key, dot) in batch.draft.committed().requests() {
+        let keys: BTreeSet<RequestKey> = changes.iter().filter_map(|(_, key)| *key).collect();
+        for (key, dot) in batch.draft.committed().requests().filter(|(key, _)| keys.contains(key)) {
             done.entry(key).or_insert(dot);
         }
         planted!(self.context.bugs(), RepeatSealedChange, done.retain(|_, _| operation.applied.is_empty()));

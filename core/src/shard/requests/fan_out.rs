@@ -17,6 +17,7 @@ use crate::error::{FallbackNode, RequestError};
 use crate::event::{EventKind, OperationKind};
 use crate::id::NodeId;
 use crate::layout::LayoutId;
+use crate::limits;
 use crate::message::{Rejection, ReplicaResponse, ShardMessage};
 use crate::node::FromShard;
 use crate::planted::planted;
@@ -223,12 +224,8 @@ impl<S: Storage> Coordinator<'_, S> {
                 if is_latency_sample && let Some(took) = round.waited_for(from, now) {
                     self.shared.replica_latency.note(took);
                 }
-                let value_bytes = if round.set_of(from).is_some() { 0 } else { set.value_bytes() };
-                let is_vote = round.record_read(from, set, synced);
-                let held = if round.set_of(from).is_some() { value_bytes } else { 0 };
-                self.hold_bytes(held);
-                if is_vote {
-                    self.note_vote(from);
+                if !self.record_read(from, set, synced) {
+                    return self.end(Err(RequestError::Overloaded));
                 }
             }
             Ok(ReplicaResponse::Written) if round.is_write() => {
@@ -257,6 +254,32 @@ impl<S: Storage> Coordinator<'_, S> {
             Err(Rejection::CoveredDot(held)) => return self.on_covered_dot(from, &held),
         }
         self.advance();
+    }
+
+    /// Records the response to a read. Returns false if there is no memory for it.
+    fn record_read(&mut self, from: &NodeId, set: SiblingSet, synced: bool) -> bool {
+        // A read that has waited for the disk was admitted before its size was known.
+        let is_first_value = self.operation.request.operation == Operation::Get
+            && self.operation.value_bytes == 0
+            && !self.operation.is_replied()
+            && set.value_bytes() > 0;
+        if is_first_value && self.shared.value_bytes >= limits::READ_BYTES_IN_FLIGHT_MAX {
+            return false;
+        }
+        let Some(round) = self.operation.round() else { return true };
+        // Replicas mostly agree, and then share their memory, which also makes them quick to compare.
+        let equal = round.sets().find(|other| **other == set).cloned();
+        // The records of a large set or map outweigh its members.
+        let has_large_records = equal.is_none() && set.len() > limits::SIBLINGS_MAX;
+        let record_bytes = if has_large_records { set.record_bytes() } else { 0 };
+        let bytes = if round.set_of(from).is_some() { 0 } else { set.value_bytes() + record_bytes };
+        let is_vote = round.record_read(from, equal.unwrap_or(set), synced);
+        let held = if round.set_of(from).is_some() { bytes } else { 0 };
+        self.hold_bytes(held);
+        if is_vote {
+            self.note_vote(from);
+        }
+        true
     }
 
     /// Strips superseded versions from a fallback's response. A restored fallback may return hints that were delivered

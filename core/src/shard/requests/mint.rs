@@ -163,9 +163,10 @@ impl<S: Storage> Coordinator<'_, S> {
     }
 
     pub(super) fn observe_timestamps(&mut self, set: &SiblingSet) {
+        let now = self.context.wall_now();
         for (_, version) in set.live() {
             // A timestamp too far ahead comes from a broken clock and is ignored for ordering.
-            let _ = self.shared.clock.observe(version.stamp, self.context.wall_now());
+            let _ = self.shared.clock.observe(version.stamp, now);
         }
     }
 

@@ -286,6 +286,9 @@ impl Requests {
         round: RequestId,
         result: Result<ReplicaResponse, Rejection>,
     ) -> Option<Result<ReplicaResponse, Rejection>> {
+        if self.shared.value_bytes >= limits::READ_BYTES_IN_FLIGHT_MAX {
+            self.free_capacity(context, 0);
+        }
         let Some(&id) = self.shared.rounds.get(&round) else { return Some(result) };
         self.with_coordinator(context, id, |coordinator| coordinator.on_response(from, result));
         None

@@ -531,6 +531,20 @@ fn a_change_that_is_in_effect_already_needs_its_write_quorum() {
 }
 
 #[test]
+fn a_large_set_is_decoded_once_but_its_corruption_is_noticed() {
+    let (mut cluster, key) = start(&THREE);
+    let members: Vec<_> = (0..100).map(|member| member.to_string()).collect();
+    run(&mut cluster, &key, &format!("a: insert {}; b: expire 100; c: remove 7", members.join(" ")));
+    let load = |cluster: &mut Cluster| cluster.shards.get_mut(&node("a")).expect("it runs").context.load(&key);
+    let [first, second] = [(); 2].map(|()| load(&mut cluster).expect("it can be read"));
+    let address = |set: &SiblingSet| set.live().next().map(|(_, version)| core::ptr::from_ref(version));
+    assert_eq!(address(&first), address(&second));
+    assert_eq!(Ok(first), cluster.shards[&node("a")].peek(&key));
+    cluster.corrupt(&["a"], &key);
+    assert!(load(&mut cluster).is_err());
+}
+
+#[test]
 fn a_change_does_not_overwrite_a_corrupt_key() {
     let (mut cluster, key) = start(&THREE);
     run(&mut cluster, &key, "a: add 40");

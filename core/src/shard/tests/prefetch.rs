@@ -113,3 +113,26 @@ fn a_probe_does_not_overtake_a_query_that_waits_for_its_rows() {
     cluster.run(10);
     assert!(matches!(cluster.sent[..], [(.., ShardMessage::List(_)), (.., ShardMessage::Probed { .. })]));
 }
+
+#[test]
+fn reads_that_have_waited_for_the_disk_hold_a_bounded_size_of_values() {
+    const MIB: usize = 1 << 20;
+    let (mut cluster, key) = start(&["a", "b", "c"]);
+    cluster.send_request("a", put(&key, &"1".repeat(MIB))).expect("it is written");
+    cluster.run(1_000);
+    cluster.shards.get_mut(&node("a")).expect("it runs").enable_prefetch();
+    cluster.disk("a").is_cold = true;
+    cluster.silent(&["b", "c"]);
+    let reads = [1, 2].map(|quorum| (0..200).map(|_| cluster.request("a", of(quorum, get(&key)))).collect::<Vec<_>>());
+
+    cluster.disk("a").is_cold = false;
+    cluster.now = cluster.now + Duration::from_millis(10);
+    cluster.step("a", Input::Timer);
+    assert_eq!(cluster.replies.len(), 8, "the responses of one step");
+    cluster.step("a", Input::Timer);
+    assert_eq!(cluster.replies.len(), 16, "the next step needs no pause");
+    cluster.run(100);
+    assert!(reads[0].iter().all(|token| cluster.replies[token].is_ok()));
+    let refused = reads[1].iter().filter(|token| cluster.replies.get(token) == Some(&Err(RequestError::Overloaded)));
+    assert_eq!(refused.count(), 8, "192 wait for their quorum");
+}

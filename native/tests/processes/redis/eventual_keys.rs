@@ -130,6 +130,11 @@ fn pipelined_changes_of_a_key_share_their_writes_and_keep_their_order() {
     }
 }
 
+fn wait_rebalanced(nodes: &[Node]) {
+    let versions = |node: &Node| node.get("/api/v1/layout").json()["active_versions"].as_array().map(Vec::len);
+    wait_until("the rebalancing completes", || nodes.iter().all(|node| versions(node) == Some(1)));
+}
+
 /// A paused node neither responds nor closes its connections, like one behind a network partition.
 fn signal(nodes: &[Node], name: &str) {
     nodes.iter().for_each(|node| node.signal(name));
@@ -138,8 +143,7 @@ fn signal(nodes: &[Node], name: &str) {
 #[test]
 fn a_minority_serves_keys_and_the_majority_gets_its_writes() {
     let cluster = start(3, &["--read-quorum", "1", "--write-quorum", "1"]);
-    let versions = |node: &Node| node.get("/api/v1/layout").json()["active_versions"].as_array().map(Vec::len);
-    wait_until("the rebalancing completes", || cluster.nodes.iter().all(|node| versions(node) == Some(1)));
+    wait_rebalanced(&cluster.nodes);
     let (minority, majority) = cluster.nodes.split_at(1);
     let mut client = eventual(&minority[0]);
     client.expect(&[("SET old 1 EX 1000", "+OK")]);
@@ -155,6 +159,7 @@ fn a_minority_serves_keys_and_the_majority_gets_its_writes() {
 #[test]
 fn a_write_without_its_quorum_closes_the_connection() {
     let mut cluster = start(2, &["--probe-interval", "100ms", "--probe-timeout", "50ms"]);
+    wait_rebalanced(&cluster.nodes);
     cluster.nodes[1].kill();
     let mut client = eventual(&cluster.nodes[0]);
     client.expect(&[

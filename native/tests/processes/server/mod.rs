@@ -3,6 +3,7 @@
 pub(super) mod check;
 pub(super) mod departures;
 pub(super) mod limits;
+pub(super) mod memory;
 pub(super) mod oversized;
 pub(super) mod ranges;
 pub(super) mod reload;

@@ -60,7 +60,7 @@ impl<S: Storage> Context<S> {
         let Some(watermark) = self.watermark_at(at) else { return Cow::Borrowed(set) };
         // Had it been live when the owners agreed, this store would hold it, unless it has been replaced since.
         let is_dead = |dot: Dot| watermark.covers(dot) && !held.contains(dot);
-        if !set.live().any(|(dot, _)| is_dead(dot)) {
+        if !set.dots_missing_from(held).any(is_dead) {
             return Cow::Borrowed(set);
         }
         let mut stripped = set.clone();

@@ -28,9 +28,10 @@ impl<S: Storage> Context<S> {
     /// (`causality/fold.rs`). Schedules a repair if the object is corrupt. An error does not mean that the key is
     /// absent.
     pub(in crate::shard) fn load(&mut self, key: &Key) -> Result<SiblingSet, StorageError> {
-        let mut held = rows::load(&self.storage, key);
+        let mut held = rows::load_with(&self.storage, key, &mut self.objects.decoded);
         match &mut held {
             Ok(set) => {
+                self.objects.loaded_bytes += set.value_bytes() + set.record_bytes();
                 self.fold(key, set);
                 self.list_read_conflict(key, set);
             }
@@ -38,6 +39,11 @@ impl<S: Storage> Context<S> {
             Err(_) => {}
         }
         held
+    }
+
+    /// Returns the memory of all sets that [`Self::load`] has returned.
+    pub(in crate::shard) const fn loaded_bytes(&self) -> u64 {
+        self.objects.loaded_bytes
     }
 
     /// Loads a key's set as stored, without side effects. An error does not mean that the key is absent.
@@ -252,11 +258,11 @@ impl<S: Storage> Context<S> {
         &self,
         key: &Key,
         set: &SiblingSet,
+        timeline: &Timeline,
         now: WallTime,
-        is_shown: impl Fn(&CohortState, &Timeline) -> bool,
+        is_shown: impl Fn(&CohortState) -> bool,
     ) -> String {
-        let timeline = Timeline::of(set);
-        let (seen, counter) = set.coverage(&timeline, |state| is_shown(state, &timeline));
+        let (seen, counter) = set.coverage(timeline, is_shown);
         let expiries = timeline.of_type(Some(CrdtType::Counter)).filter_map(|state| state.lifetime.expiry());
         match (counter, expiries.filter(|at| *at <= now).max()) {
             (None, None) => self.encode_context(key, set, &seen),
@@ -269,8 +275,9 @@ impl<S: Storage> Context<S> {
     /// Returns a reader's view of a set at time `now`, and its context.
     pub(in crate::shard) fn resolve(&self, key: &Key, set: SiblingSet, now: WallTime) -> (SiblingSet, String) {
         let now = if set.has_parts() { set.caught_up(now) } else { now };
-        let is_shown = |state: &CohortState, _: &Timeline| state.is_live(now);
-        let context = (!set.is_plain_and_live(now)).then(|| self.encode_visible_context(key, &set, now, is_shown));
+        let is_shown = |state: &CohortState| state.is_live(now);
+        let context = (!set.is_plain_and_live(now))
+            .then(|| self.encode_visible_context(key, &set, &Timeline::of(&set), now, is_shown));
         let set = self.resolve_values(key, set, now);
         let context = context.unwrap_or_else(|| self.encode_context(key, &set, set.context()));
         if set.value_count() > 1 && self.routing().rings.layout().cluster_version() >= ClusterVersion::KEPT_WRITES {
@@ -284,13 +291,14 @@ impl<S: Storage> Context<S> {
     /// CRDT.
     pub(in crate::shard) fn resolve_change(&self, key: &Key, set: &SiblingSet, now: WallTime) -> (SiblingSet, String) {
         let resolved = self.resolve_values(key, set.clone(), now);
+        let timeline = Timeline::of(set);
         let newest = resolved.values().first().copied();
         let crdt = newest.and_then(|(dot, version)| Some((dot, CrdtType::of(&version.value.value()?.content_type)?)));
         let view = (now, self.routing().config.strategies.of(key) == Strategy::Lww);
-        let is_shown = |state: &CohortState, timeline: &Timeline| {
-            crdt.is_some_and(|(dot, kind)| set.is_part_of(state, (dot, Some(kind)), timeline, view))
+        let is_shown = |state: &CohortState| {
+            crdt.is_some_and(|(dot, kind)| set.is_part_of(state, (dot, Some(kind)), &timeline, view))
         };
-        (resolved, self.encode_visible_context(key, set, now, is_shown))
+        (resolved, self.encode_visible_context(key, set, &timeline, now, is_shown))
     }
 
     /// Like [`Self::resolve`], without the context.

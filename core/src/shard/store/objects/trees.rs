@@ -68,7 +68,7 @@ impl<S: Storage> Context<S> {
         let leaf = TreeNode::leaf_at(at).index();
         let place = rows::row_key_at(at, key);
         match set {
-            Some(set) => rows::put_object(&mut batch, place.clone(), set),
+            Some(set) => self.objects.decoded.insert(key, &rows::put_object(&mut batch, place.clone(), set), set),
             None => batch.remove(Space::Objects, place.clone()),
         }
         rows::put_deleted(&mut batch, key, before, set);

@@ -6,6 +6,7 @@
 //!
 //! The submodules hold the formats of the other rows.
 
+pub(super) mod decoded;
 pub(super) mod feed_replay_rows;
 pub(super) mod feed_rows;
 pub(in crate::shard) mod hint_rows;
@@ -20,6 +21,7 @@ use alloc::vec::Vec;
 use bytes::Bytes;
 use xxhash_rust::xxh64::xxh64;
 
+use self::decoded::Decoded;
 use self::marks::{Marks, SyncMark};
 #[cfg(feature = "inspection")]
 use crate::causality::GcWatermark;
@@ -295,6 +297,19 @@ pub fn load<S: Storage>(storage: &S, key: &Key) -> Result<SiblingSet, StorageErr
     })
 }
 
+/// Like [`load`], but decodes only a row that `decoded` lacks.
+pub(super) fn load_with<S: Storage>(storage: &S, key: &Key, decoded: &mut Decoded) -> Result<SiblingSet, StorageError> {
+    with_object_key(key, |place| {
+        let Some(row) = storage.get(Space::Objects, place)? else { return Ok(SiblingSet::default()) };
+        if let Some(set) = decoded.get(key, &row) {
+            return Ok(set);
+        }
+        let set = decode(place, &row)?;
+        decoded.insert(key, &row, &set);
+        Ok(set)
+    })
+}
+
 /// Like [`load`], but tells an absent object from an empty one.
 pub(super) fn load_object<S: Storage>(storage: &S, key: &Key) -> Result<Option<Object>, StorageError> {
     with_object_key(key, |place| {
@@ -314,16 +329,18 @@ pub(super) fn with_object_key<T>(key: &Key, read: impl FnOnce(&[u8]) -> T) -> T 
     read(place)
 }
 
-pub(in crate::shard) fn put_object(batch: &mut Batch, place: Bytes, set: &SiblingSet) {
+/// Adds an object to a batch, and returns its row.
+pub(in crate::shard) fn put_object(batch: &mut Batch, place: Bytes, set: &SiblingSet) -> Bytes {
     let row = seal(&place, codec::encode(set));
     let is_data =
         |content: &Content| content.value().is_some() || content.part().is_some_and(|part| part.entry().is_some());
     let has_no_value =
         !set.is_empty() && !set.live().any(|(_, version)| is_data(&version.value)) && set.counter().is_reset();
     match has_no_value {
-        true => batch.put_tombstone(place, row),
-        false => batch.put(Space::Objects, place, row),
+        true => batch.put_tombstone(place, row.clone()),
+        false => batch.put(Space::Objects, place, row.clone()),
     }
+    row
 }
 
 /// A page of objects.

@@ -11,6 +11,7 @@ use crate::causality::{Dot, Issuer, SiblingSet, VersionVector};
 use crate::hash::Slice;
 use crate::id::{Key, NodeId};
 use crate::shard::store::by_slice::BySlice;
+use crate::shard::store::rows::decoded::Decoded;
 use crate::shard::store::rows::hint_rows::Hints;
 use crate::shard::store::rows::horizon_rows::Horizons;
 use crate::shard::store::rows::key_index_rows::KeyIndex;
@@ -34,6 +35,9 @@ pub(in crate::shard::store) struct Objects {
     pub(in crate::shard::store) lost: SortedMap<Key, SiblingSet>,
     /// The keys with siblings that were read or written last.
     pub(in crate::shard::store) conflicts: SortedMap<Key, ListedConflict>,
+    pub(in crate::shard::store) decoded: Decoded,
+    /// The memory of all sets that were loaded since start-up.
+    pub(in crate::shard::store) loaded_bytes: u64,
 }
 
 /// What is kept of a key with siblings.
@@ -61,6 +65,8 @@ impl Objects {
             holds_data,
             lost: SortedMap::new(),
             conflicts: SortedMap::new(),
+            decoded: Decoded::default(),
+            loaded_bytes: 0,
         }
     }
 }

@@ -143,13 +143,13 @@ impl<'a> Wave<'a> {
     async fn evaluate(&self, command: &KeyCommand, strategies: &Strategies, reads: &Reads, pace: &mut Pace) -> Plan {
         command.check_strategy(strategies).map_err(Outcome::Failed)?;
         let lacks_memory = self.budget.is_spent() || self.session.account.is_refused();
-        let planned = match reads.error(command.read_keys()) {
-            None => self.run(command, reads, pace).await,
+        match reads.error(command.read_keys()) {
+            None => {}
             Some(RequestError::Overloaded) if lacks_memory && self.can_narrow() => return Err(Outcome::TooLarge),
-            Some(RequestError::Overloaded) if lacks_memory => Err(errors::reads_too_much()),
-            Some(error) => Err(errors::of_eventual(error)),
-        };
-        match planned.map_err(Outcome::Failed)? {
+            Some(RequestError::Overloaded) if lacks_memory => return Err(Outcome::Failed(errors::reads_too_much())),
+            Some(error) => return Err(Outcome::Failed(errors::of_eventual(error))),
+        }
+        match self.run(command, reads, pace).await? {
             // Such a read fails only at the limits of an evaluation.
             (Response::Encoded(response), _)
                 if response.starts_with(b"-") && command.kind == Kind::Read && is_divisible(&command.command) =>
@@ -160,27 +160,33 @@ impl<'a> Wave<'a> {
         }
     }
 
-    async fn run(
-        &self,
-        command: &KeyCommand,
-        reads: &Reads,
-        pace: &mut Pace,
-    ) -> Result<(Response, Vec<Request>), Error> {
+    async fn run(&self, command: &KeyCommand, reads: &Reads, pace: &mut Pace) -> Plan {
         if command.kind == Kind::Change {
-            return command.change(epoch::corrected_ms()).map(|(response, request)| (response, vec![request]));
+            let (response, request) = command.change(epoch::corrected_ms()).map_err(Outcome::Failed)?;
+            return Ok((response, vec![request]));
         }
         let batch = command.batch(self.session.protocol, self.service.string_bytes_max(Port::Eventual));
         let snapshot = command.snapshot(reads, epoch::corrected_ms());
+        let value_bytes: usize = snapshot.items.values().map(|item| item.value.bytes.len()).sum();
         if command.is_slow(&snapshot) {
+            // The responses of many connections can pile up before any of them is charged. Each argument may repeat a value.
+            let response_bytes = value_bytes.saturating_mul(command.command.args.len()).min(WAVE_WAIT_BYTES_MAX);
+            if response_bytes > 0 && !self.session.account.try_reserve(response_bytes) {
+                return Err(Outcome::TooLarge);
+            }
             let execution = self.service.runtime.evaluate(Task::new(batch, Vec::new(), Vec::new()), snapshot).await;
-            let execution =
-                execution.and_then(Result::ok).ok_or_else(|| errors::of_eventual(&RequestError::Overloaded))?;
-            return Ok((Response::Encoded(execution.reply), Vec::new()));
+            return match execution {
+                Some(Ok(execution)) => Ok((Response::Encoded(execution.reply), Vec::new())),
+                Some(Err(_)) | None => Err(Outcome::Failed(errors::of_eventual(&RequestError::Overloaded))),
+            };
         }
         // Before the evaluation, whose response is not charged until this returns.
-        pace.after(snapshot.items.values().map(|item| item.value.bytes.len()).sum()).await;
+        pace.after(value_bytes).await;
         let Execution { writes, reply } = command.evaluate(&batch, &snapshot);
-        let requests = if reply.starts_with(b"-") { Vec::new() } else { command.requests(writes, &snapshot, reads)? };
+        if reply.starts_with(b"-") {
+            return Ok((Response::Encoded(reply), Vec::new()));
+        }
+        let requests = command.requests(writes, &snapshot, reads).map_err(Outcome::Failed)?;
         Ok((Response::Encoded(reply), requests))
     }
 
