@@ -249,6 +249,10 @@ pub(crate) const EVALUATION_PROGRAMS_MAX: usize = 256;
 pub(crate) const EVALUATION_BYTES_MAX: usize = 64 * 1_024 * 1_024;
 /// The bytes read and written after which one step applies no further entry of the log.
 pub(crate) const STRONG_STEP_BYTES: usize = 2 * 1_024 * 1_024;
+/// Most keys of the requests that are admitted between two timers: those of the largest, and of many small ones.
+pub(crate) const STRONG_ADMITTED_KEYS_MAX: usize = PROGRAM_KEYS_MAX + REQUESTS_MAX;
+/// The bytes of their values after which no further request is admitted until the next timer.
+pub(crate) const STRONG_ADMITTED_BYTES: usize = 2 * TRANSACTION_READ_BYTES_MAX;
 /// Most bytes of large values that are recorded for retries of transactions.
 pub const STRONG_RESULTS_BYTES_MAX: u64 = 64 * 1_024 * 1_024;
 /// Most expired strong keys that one command removes.

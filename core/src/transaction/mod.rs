@@ -5,6 +5,7 @@ mod pages;
 mod program;
 mod request;
 
+use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
 use core::fmt;
 
@@ -228,6 +229,12 @@ impl Transaction {
     pub(crate) fn all_keys(&self) -> impl Iterator<Item = &StrongKey> {
         let conditions = self.conditions.iter().map(|condition| &condition.key);
         conditions.chain(self.then.iter().chain(&self.otherwise).map(Op::key))
+    }
+
+    /// Like [`Self::all_keys`], without repetitions.
+    pub(crate) fn distinct_keys(&self) -> impl Iterator<Item = &StrongKey> {
+        let mut seen = BTreeSet::new();
+        self.all_keys().filter(move |key| seen.insert(*key))
     }
 
     /// Checks the size limits.

@@ -92,12 +92,21 @@ impl Replica {
     /// Returns whether a transaction must wait for earlier entries or for a snapshot. If not, it must become the next
     /// entry.
     pub(in crate::strong) fn must_wait<S: Storage>(&mut self, context: &Context<S>, transaction: &Transaction) -> bool {
+        if self.is_backlogged(context.now(), transaction) {
+            return true;
+        }
+        let (applied, last) = (self.state_machine.state.applied.index, self.raft.log().last().index);
+        self.is_short_of_space(context)
+            && self.is_large(&context.storage, transaction)
+            && !self.quotas.admit_large(applied, last)
+    }
+
+    /// Returns whether too much is unapplied, or not yet in a snapshot, for a transaction to be appended.
+    pub(in crate::strong) fn is_backlogged(&self, now: Time, transaction: &Transaction) -> bool {
         if self.health.is_stalled() {
             return true;
         }
-        let (now, is_short) = (context.now(), self.is_short_of_space(context));
-        let (applied, last) = (self.state_machine.state.applied.index, self.raft.log().last().index);
-        let unapplied = self.raft.log().bytes_after(applied);
+        let unapplied = self.raft.log().bytes_after(self.state_machine.state.applied.index);
         // Renewals and deletes overtake waiting puts, so that a burst of puts cannot make a lock expire.
         let (unapplied_max, debt_max) = match Effect::of(transaction) {
             Effect::Adds => (limits::STRONG_UNAPPLIED_BYTES_MAX, SNAPSHOT_DEBT_BYTES),
@@ -105,12 +114,8 @@ impl Replica {
         };
         // An entry changes twice its size in rows: the key and its history.
         let is_ahead = |debt: usize| debt + 2 * unapplied > debt_max;
-        if unapplied > unapplied_max
+        unapplied > unapplied_max
             || self.outgoing_snapshots.values().filter_map(|sending| sending.debt(now)).any(is_ahead)
-        {
-            return true;
-        }
-        is_short && self.is_large(&context.storage, transaction) && !self.quotas.admit_large(applied, last)
     }
 
     /// Returns whether applying the next entries could take the last free bytes.

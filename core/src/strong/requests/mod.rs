@@ -37,6 +37,7 @@ pub(super) use self::bootstrap::NotReady;
 use self::idempotency_keys::IdempotencyKeys;
 pub(super) use self::known_leader::KnownLeader;
 use self::pending::Pending;
+use self::prefetch::Admitted;
 use self::programs::Programs;
 pub(super) use self::proposals::{BUMP_MIN, advance_beyond};
 use self::read_index::Reads;
@@ -63,8 +64,7 @@ pub(super) struct Requests {
     may_resume_renewing: bool,
     /// The writes that wait for a renewal, and keep later writes of their keys waiting.
     held_up: BTreeMap<RequestNumber, BTreeSet<StrongKey>>,
-    /// The keys of the writes in the current batch that wait for rows.
-    loading_keys: BTreeSet<StrongKey>,
+    admitted: Admitted,
     pub(super) leader: KnownLeader,
 }
 
@@ -87,7 +87,7 @@ impl Requests {
             renewals: Renewals::default(),
             may_resume_renewing: false,
             held_up: BTreeMap::new(),
-            loading_keys: BTreeSet::new(),
+            admitted: Admitted::default(),
             leader: KnownLeader::default(),
         }
     }

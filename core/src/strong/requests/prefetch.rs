@@ -1,45 +1,138 @@
 //! Lets a request wait for its rows before the local replica serves it; see [`crate::prefetch`].
+//!
+//! Between two timers, requests are admitted oldest first, up to a number of keys and bytes. That bounds the time until
+//! the next heartbeat, and the loads that are in flight. A request that waits for rows is admitted again each time.
+
+use alloc::collections::BTreeSet;
+use alloc::vec::Vec;
+use core::cell::Cell;
 
 use super::request::{PAGE, Request};
 use super::{RequestNumber, Requests};
-use crate::storage::{PageLimit, Space, Storage};
+use crate::limits;
+use crate::storage::{PageLimit, Storage};
 use crate::strong::context::Context;
-use crate::strong::state_machine::StateMachine;
+use crate::strong::replica::Replica;
+use crate::strong::state_machine::{StateMachine, prefetch_rows};
 use crate::transaction::{ReadConsistency, StrongKey, StrongQuery};
 
+/// What has been admitted since the last timer.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Admitted {
+    /// Writes, and reads that need no read index.
+    routed: Spent,
+    /// Reads whose read index has been applied. They have a budget of their own, so that writes cannot starve them.
+    confirmed: Spent,
+    /// The keys of the writes that wait for rows.
+    loading_keys: BTreeSet<StrongKey>,
+    /// True if a write was not admitted. No later one is then, which keeps the order for each key.
+    pub(super) has_write_backlog: bool,
+}
+
+#[derive(Clone, Debug, Default)]
+struct Spent {
+    keys: usize,
+    bytes: usize,
+}
+
+impl Spent {
+    /// Makes the dry run of a request, and returns true if its rows are loaded. Returns `None` if it is not admitted.
+    fn dry_run<S: Storage>(&mut self, context: &mut Context<S>, map: &StateMachine, request: &Request) -> Option<bool> {
+        let keys = self.keys + key_count(request);
+        if keys > limits::STRONG_ADMITTED_KEYS_MAX || self.bytes >= limits::STRONG_ADMITTED_BYTES {
+            context.is_loading = true;
+            return None;
+        }
+        let bytes = Cell::new(0);
+        let is_loaded = context.is_loaded(|storage| bytes.set(prefetch(map, storage, request)));
+        self.keys = keys;
+        self.bytes += bytes.get();
+        Some(is_loaded)
+    }
+}
+
 impl Requests {
-    /// Returns false if a request must wait: for its rows, or for an earlier request with one of its keys.
+    /// Returns false if a request that is being routed must wait: for its rows, or for earlier requests.
     pub(super) fn is_loaded<S: Storage>(
+        &mut self,
+        context: &mut Context<S>,
+        replica: &Replica,
+        number: RequestNumber,
+    ) -> bool {
+        let Some(request) = self.pending.get(number) else { return true };
+        let (admitted, is_write) = (&mut self.admitted, request.query.is_proposal());
+        if is_write && admitted.has_write_backlog {
+            return false;
+        }
+        let has_rows = match &request.query {
+            // It reads nothing yet, and must leave the budget to the renewals that may overtake it.
+            StrongQuery::Transact { transaction, .. } if replica.is_backlogged(context.now(), transaction) => {
+                Some(true)
+            }
+            _ => admitted.routed.dry_run(context, replica.state_machine(), request),
+        };
+        let Some(has_rows) = has_rows else {
+            admitted.has_write_backlog |= is_write;
+            return false;
+        };
+        let is_behind =
+            !admitted.loading_keys.is_empty() && keys_of(request).iter().any(|key| admitted.loading_keys.contains(key));
+        let is_loaded = has_rows && !is_behind;
+        if !is_loaded && is_write {
+            admitted.loading_keys.extend(keys_of(request).into_iter().cloned());
+        }
+        is_loaded
+    }
+
+    /// Like [`Self::is_loaded`], for a read whose read index has been applied. Rows that were loaded any earlier could be
+    /// evicted before their use.
+    pub(super) fn is_read_loaded<S: Storage>(
         &mut self,
         context: &mut Context<S>,
         map: &StateMachine,
         number: RequestNumber,
     ) -> bool {
         let Some(request) = self.pending.get(number) else { return true };
-        let mut is_behind = false;
-        each_key(request, |key| is_behind |= self.loading_keys.contains(key));
-        let is_loaded = context.is_loaded(|storage| prefetch(map, storage, request)) && !is_behind;
-        if !is_loaded && request.query.is_proposal() {
-            each_key(request, |key| _ = self.loading_keys.insert(key.clone()));
-        }
-        is_loaded
+        self.admitted.confirmed.dry_run(context, map, request) == Some(true)
     }
 }
 
-fn each_key(request: &Request, mut visit: impl FnMut(&StrongKey)) {
+/// Returns the number of keys that a request counts for. Every request fits an unused budget.
+fn key_count(request: &Request) -> usize {
+    let keys = match &request.query {
+        StrongQuery::Read { keys, .. } => keys.len(),
+        StrongQuery::List { limit, .. } => (*limit).min(PAGE.rows) as usize,
+        StrongQuery::Transact { transaction, .. } => transaction.keys(),
+        _ if let Some(program) = request.program() => program.keys.len() + program.watched.len(),
+        _ => 1,
+    };
+    keys.min(limits::PROGRAM_KEYS_MAX)
+}
+
+/// Returns the keys of a request, in the order in which it reads them.
+fn keys_of(request: &Request) -> Vec<&StrongKey> {
     match &request.query {
-        StrongQuery::Get { key, .. } => visit(key),
-        StrongQuery::Read { keys, .. } => keys.iter().for_each(visit),
-        StrongQuery::Transact { transaction, .. } => transaction.all_keys().for_each(visit),
+        StrongQuery::Get { key, .. } => [key].into(),
+        StrongQuery::Read { keys, .. } => keys.iter().collect(),
+        StrongQuery::Transact { transaction, .. } => transaction.distinct_keys().collect(),
         _ if let Some(program) = request.program() => {
-            program.keys.iter().chain(program.watched.iter().map(|watched| &watched.key)).for_each(visit);
+            let mut keys: Vec<_> = program.keys.iter().chain(program.watched.iter().map(|one| &one.key)).collect();
+            keys.sort_unstable();
+            keys.dedup();
+            keys
         }
-        _ => {}
+        _ => Vec::new(),
     }
 }
 
-fn prefetch<S: Storage>(map: &StateMachine, storage: &S, request: &Request) {
-    each_key(request, |key| _ = storage.get(Space::Strong, &map.generation.now(key)));
+/// Makes the reads of a request, up to the size at which it is rejected. Returns the size of the values.
+fn prefetch<S: Storage>(map: &StateMachine, storage: &S, request: &Request) -> usize {
+    let bytes_max = match request.query {
+        StrongQuery::Read { bytes_max, .. } => limits::TRANSACTION_READ_BYTES_MAX.min(bytes_max as usize),
+        _ => limits::TRANSACTION_READ_BYTES_MAX,
+    };
+    let rows = keys_of(request).into_iter().map(|key| map.generation.now(key));
+    let (_, mut bytes) = prefetch_rows(storage, rows, bytes_max);
     match &request.query {
         StrongQuery::Get { key, at: ReadConsistency::At(at) } => {
             _ = (map.time_of(storage, *at), map.get(storage, key, *at));
@@ -47,12 +140,17 @@ fn prefetch<S: Storage>(map: &StateMachine, storage: &S, request: &Request) {
         StrongQuery::List { range, limit, at } => {
             let at = if let ReadConsistency::At(revision) = at { *revision } else { map.state.revision };
             let _ = map.time_of(storage, at);
-            map.prefetch_list(storage, range, at, PageLimit { rows: (*limit).clamp(1, PAGE.rows), ..PAGE });
+            bytes += map.prefetch_list(storage, range, at, PageLimit { rows: (*limit).clamp(1, PAGE.rows), ..PAGE });
         }
         StrongQuery::Run { program, .. } => {
-            let absent = program.watched.iter().filter(|watched| watched.version.is_none());
-            absent.for_each(|watched| _ = map.has_existed_since(storage, watched, &mut 0));
+            for absent in program.watched.iter().filter(|watched| watched.version.is_none()) {
+                if bytes > bytes_max {
+                    break;
+                }
+                let _ = map.has_existed_since(storage, absent, &mut bytes);
+            }
         }
         _ => {}
     }
+    bytes
 }

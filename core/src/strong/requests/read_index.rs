@@ -51,6 +51,8 @@ pub(super) struct Reads {
     requested_at: Time,
     /// Reads that wait only for their read index to be applied, with the time of their request.
     awaiting_apply: Vec<(Index, Time, Vec<RequestNumber>)>,
+    /// Reads that wait only for their rows, and an index that is at least the read index of each.
+    loading: (Index, Vec<RequestNumber>),
     /// The id of the last request to a leader.
     last_request_id: u64,
     bugs: Planted,
@@ -60,8 +62,8 @@ impl Reads {
     /// Numbers requests from `first` on. It is random, because responses to an earlier process of this node may arrive
     /// late.
     pub(super) fn new(first: u64, bugs: Planted) -> Self {
-        let (queued, in_flight, requested_at, awaiting_apply) = Default::default();
-        Self { queued, in_flight, requested_at, awaiting_apply, last_request_id: first, bugs }
+        let (queued, in_flight, requested_at, awaiting_apply, loading) = Default::default();
+        Self { queued, in_flight, requested_at, awaiting_apply, loading, last_request_id: first, bugs }
     }
 
     pub(super) fn add(&mut self, number: RequestNumber) {
@@ -167,6 +169,19 @@ impl Reads {
         if !numbers.is_empty() {
             self.awaiting_apply.insert(0, (applied, now, numbers));
         }
+    }
+
+    /// Sets a ready read aside until [`Self::resume_loading`].
+    pub(super) fn wait_for_rows(&mut self, applied: Index, number: RequestNumber) {
+        let (index, numbers) = &mut self.loading;
+        *index = applied.max(*index);
+        numbers.push(number);
+    }
+
+    /// Makes the reads that wait for rows ready again. They go first.
+    pub(super) fn resume_loading(&mut self, now: Time) {
+        let (index, numbers) = core::mem::take(&mut self.loading);
+        self.defer(now, index, numbers);
     }
 
     /// Returns whether [`Self::take_ready`] has anything to take.

@@ -24,6 +24,25 @@ pub(super) fn serves_read(replica: &Replica, query: &StrongQuery) -> bool {
     !query.is_proposal() && replica.is_readable(may_be_stale)
 }
 
+/// Returns whether a read may be stale, or names a revision that this replica has.
+pub(super) fn needs_no_read_index(replica: &Replica, query: &StrongQuery) -> bool {
+    let last = replica.state_machine().state.revision;
+    match query {
+        StrongQuery::Get { at, .. } | StrongQuery::List { at, .. } => match at {
+            ReadConsistency::Now => false,
+            ReadConsistency::Stale => true,
+            ReadConsistency::At(revision) => *revision <= last,
+        },
+        StrongQuery::Watch { since, .. } => since.is_some_and(|since| since <= last),
+        StrongQuery::Transact { .. }
+        | StrongQuery::Advance { .. }
+        | StrongQuery::Recover { .. }
+        | StrongQuery::Events { .. }
+        | StrongQuery::Read { .. }
+        | StrongQuery::Run { .. } => false,
+    }
+}
+
 impl Requests {
     /// Serves a read at once if it needs no read index, and queues it otherwise.
     pub(super) fn begin_read<S: Storage>(
@@ -32,23 +51,8 @@ impl Requests {
         replica: &mut Replica,
         number: RequestNumber,
     ) -> Result<(), StorageError> {
-        let last = replica.state_machine().state.revision;
         let Some(request) = self.pending.get(number) else { return Ok(()) };
-        let is_here = match &request.query {
-            StrongQuery::Get { at, .. } | StrongQuery::List { at, .. } => match at {
-                ReadConsistency::Now => false,
-                ReadConsistency::Stale => true,
-                ReadConsistency::At(revision) => *revision <= last,
-            },
-            StrongQuery::Watch { since, .. } => since.is_some_and(|since| since <= last),
-            StrongQuery::Transact { .. }
-            | StrongQuery::Advance { .. }
-            | StrongQuery::Recover { .. }
-            | StrongQuery::Events { .. }
-            | StrongQuery::Read { .. }
-            | StrongQuery::Run { .. } => false,
-        };
-        if is_here {
+        if needs_no_read_index(replica, &request.query) {
             return self.serve_read(context, replica, number);
         }
         self.pending.set_state(number, State::Reading);
@@ -91,6 +95,10 @@ impl Requests {
         while cost < limits::STRONG_STEP_BYTES
             && let Some(number) = ready.next()
         {
+            if !self.is_read_loaded(context, replica.state_machine(), number) {
+                self.reads.wait_for_rows(applied, number);
+                continue;
+            }
             match self.pending.get(number).map(|request| &request.query) {
                 Some(StrongQuery::Read { keys, bytes_max }) => {
                     let (values, bytes) = read_values(replica.state_machine(), &context.storage, keys, *bytes_max);

@@ -6,7 +6,7 @@ use alloc::vec::Vec;
 use super::Requests;
 use super::bootstrap::NotReady;
 use super::proposals::advance_rejection;
-use super::reads::serves_read;
+use super::reads::{needs_no_read_index, serves_read};
 use super::request::{Caller, Request, RequestNumber, State};
 use crate::id::RequestId;
 use crate::lease::{Grant, Lease};
@@ -16,6 +16,14 @@ use crate::storage::{Storage, StorageError};
 use crate::strong::context::Context;
 use crate::strong::replica::Replica;
 use crate::transaction::{ResponsePayload, StrongError, StrongQuery, StrongReply, StrongRequest, StrongResponse};
+
+/// Returns whether routing a query reads the rows of its keys.
+fn reads_at_once(replica: &Replica, query: &StrongQuery) -> bool {
+    if query.is_proposal() {
+        return replica.is_ready_leader();
+    }
+    serves_read(replica, query) && needs_no_read_index(replica, query)
+}
 
 impl Requests {
     /// Accepts or rejects a request. `is_unreadable` is true if the store has a replica that it cannot load.
@@ -77,11 +85,17 @@ impl Requests {
     ) -> Result<Vec<RequestNumber>, StorageError> {
         self.follow_log(replica.as_deref());
         self.poll_watches(context, replica)?;
-        self.loading_keys.clear();
+        self.reads.resume_loading(context.now());
+        let had_backlog = core::mem::take(&mut self.admitted).has_write_backlog;
         if core::mem::take(&mut self.may_resume_renewing) {
             self.retry_renewing();
         }
-        Ok(self.pending.take_new())
+        let mut batch = self.pending.take_new();
+        if had_backlog {
+            // A write whose lease was renewed keeps its place. At the end of the queue, it would expire again.
+            batch.sort_unstable();
+        }
+        Ok(batch)
     }
 
     /// Proposes, serves or forwards a request, or lets it wait.
@@ -92,8 +106,8 @@ impl Requests {
         number: RequestNumber,
     ) -> Result<(), StorageError> {
         if let (Some(replica), Some(request)) = (&replica, self.pending.get(number))
-            && (replica.is_ready_leader() || serves_read(replica, &request.query))
-            && !self.is_loaded(context, replica.state_machine(), number)
+            && reads_at_once(replica, &request.query)
+            && !self.is_loaded(context, replica, number)
         {
             self.pending.wait(number);
             return Ok(());

@@ -42,6 +42,7 @@ pub use self::command::key_of;
 pub(super) use self::command::{Action, Applied, Command, ProgramReply, clock_of};
 pub(super) use self::expiry::{ExpiryBatch, position_after};
 pub(super) use self::idempotency::fingerprint;
+pub(super) use self::prefetch::prefetch_rows;
 pub(super) use self::rows::{Generation, key_of_now, successor};
 #[cfg(test)]
 pub(super) use self::state::State;

@@ -15,6 +15,28 @@ use crate::transaction::{KeyRange, Revision, Transaction};
 /// The expiry index is loaded ahead of the clock, but not far: renewed TTLs leave many storage tombstones there.
 const EXPIRY_AHEAD_MS: u64 = 4_000;
 
+/// An upper bound of the bytes of a key's row beyond its value.
+const ROW_OVERHEAD_BYTES: usize = limits::CONTENT_TYPE_BYTES_MAX + 64;
+
+/// Reads rows until their values exceed `bytes_max`. Returns the number of rows read, and a lower bound of that size.
+pub(in crate::strong) fn prefetch_rows<S: Storage>(
+    storage: &S,
+    rows: impl Iterator<Item = impl AsRef<[u8]>>,
+    bytes_max: usize,
+) -> (usize, usize) {
+    let (mut count, mut bytes) = (0, 0);
+    for row in rows {
+        if bytes > bytes_max {
+            break;
+        }
+        count += 1;
+        if let Ok(Some(content)) = storage.get(Space::Strong, row.as_ref()) {
+            bytes += content.len().saturating_sub(ROW_OVERHEAD_BYTES);
+        }
+    }
+    (count, bytes)
+}
+
 impl StateMachine {
     /// Returns the keys of the rows that an action reads, except in scans.
     pub(in crate::strong) fn rows_of(&self, action: &Action) -> impl Iterator<Item = Vec<u8>> {
@@ -25,14 +47,14 @@ impl StateMachine {
             Action::Pass { .. } | Action::Maintain { .. } | Action::Advance { .. } => (None, &[][..]),
         };
         let names = replies.iter().map(|reply| reply.name).chain(name).map(|name| self.generation.name(name.id.0));
-        let keys = action.transaction().into_iter().flat_map(Transaction::all_keys);
+        let keys = action.transaction().into_iter().flat_map(Transaction::distinct_keys);
         let compaction_revision = match action {
             Action::Pass { compaction_revision } | Action::Maintain { compaction_revision, .. } => {
                 Some(self.generation.changes(*compaction_revision))
             }
             _ => None,
         };
-        keys.map(|key| self.generation.now(key)).chain(names).chain(compaction_revision)
+        names.chain(compaction_revision).chain(keys.map(|key| self.generation.now(key)))
     }
 
     /// Prefetches a table without an upper bound, so that the rows also serve later and narrower scans.
@@ -78,19 +100,21 @@ impl StateMachine {
         let _ = self.next_expiry_batch(storage, from, clock_ms);
     }
 
-    /// Prefetches a page of [`Self::list`]. At a past revision, that finds each key with a scan of its own.
+    /// Prefetches a page of [`Self::list`]. At a past revision, that finds each key with a scan of its own. Returns the
+    /// size of its values.
     pub(in crate::strong) fn prefetch_list<S: Storage>(
         &self,
         storage: &S,
         range: &KeyRange,
         at: Revision,
         limit: PageLimit,
-    ) {
+    ) -> usize {
         if at < self.state.revision {
             let rows = limit.rows.min(limits::STEP_ROWS_MAX) + 1;
             self.prefetch_table(storage, Table::Now, &self.generation.row(Table::Now, &[&range.from]), rows);
             self.prefetch_table(storage, Table::Past, &self.generation.first_past(&range.from), 2 * rows);
         }
-        let _ = self.list(storage, range, at, limit);
+        let page = self.list(storage, range, at, limit).unwrap_or_default();
+        page.keys.iter().map(|(_, stored)| stored.value.bytes.len()).sum()
     }
 }

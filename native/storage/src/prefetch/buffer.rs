@@ -155,10 +155,16 @@ struct Generation {
 pub(super) struct Buffer([Generation; 2]);
 
 impl Buffer {
+    /// Returns whether further entries evict the older generation.
+    pub(super) const fn is_full(&self) -> bool {
+        self.0[0].bytes >= GENERATION_BYTES
+    }
+
     /// Adds entries, which are later evicted together.
     pub(super) fn extend(&mut self, entries: impl IntoIterator<Item = Entry>) {
+        let is_full = self.is_full();
         let [newer, older] = &mut self.0;
-        if newer.bytes >= GENERATION_BYTES {
+        if is_full {
             *older = std::mem::take(newer);
         }
         for entry in entries {

@@ -1,5 +1,9 @@
 //! One state machine's reads, without waiting for the disk; see [`quorate_core::prefetch`]. The misses of a dry run go
 //! to a pool, and the results to a buffer. That lies beneath the in-memory rows, so no write makes it stale.
+//!
+//! A job's results are pinned until the state machine repeats its first read. While a full buffer has pins, further
+//! results stay in the pool, which then starts no more reads. Some work is never repeated, so all pins end with a turn
+//! that uses none.
 
 mod buffer;
 mod pool;
@@ -45,6 +49,9 @@ struct State {
     new: Vec<Job>,
     /// See [`name`].
     unfinished: HashSet<(Read, bool)>,
+    /// The first read of each job whose results have not been used yet.
+    pinned: HashSet<Read>,
+    has_used_pin: bool,
     /// The times of the first and the last results since the buffer has expired.
     filled_at: Option<(Instant, Instant)>,
 }
@@ -64,7 +71,7 @@ impl<F: Folder> Prefetcher<F> {
         reads();
         let mut state = locked(&self.state);
         let (job, found) = state.dry_run.take().unwrap_or_default();
-        // Work that needs more than the buffer holds would wait forever. It finds the rest in the page cache.
+        // Work that needs more than the buffer holds would wait forever. It blocks for the rest.
         let Some(name) = name(&job).filter(|_| found < GENERATION_BYTES) else { return true };
         if state.unfinished.len() < JOBS_MAX && state.unfinished.insert(name) {
             state.new.push(job);
@@ -98,14 +105,27 @@ impl<F: Folder> Prefetcher<F> {
         if state.filled_at.take_if(is_old).is_some() {
             state.buffer.expire();
         }
-        if is_idle {
+        if !std::mem::take(&mut state.has_used_pin) {
+            state.pinned.clear();
+        }
+        if is_idle || state.buffer.is_full() && !state.pinned.is_empty() {
             return;
         }
         let done = self.pool.take_done();
         if !done.is_empty() {
-            done.iter().filter_map(|(job, _)| name(job)).for_each(|name| _ = state.unfinished.remove(&name));
+            for name in done.iter().filter_map(|(job, _)| name(job)) {
+                state.unfinished.remove(&name);
+                state.pinned.insert(name.0);
+            }
             state.fill(done.into_iter().flat_map(|(_, entries)| entries));
         }
+    }
+
+    /// Returns the number of jobs that have not been started, and of all unfinished ones.
+    #[cfg(test)]
+    pub(super) fn job_counts(&self) -> (usize, usize) {
+        let state = locked(&self.state);
+        (state.new.len(), state.unfinished.len())
     }
 
     /// Keeps a row that was just written to the value log, because a queued write of its key reads it next.
@@ -160,6 +180,9 @@ impl<F: Folder> Prefetcher<F> {
                 self.pool.store.volume.meters.blocking_reads.inc();
                 return None;
             }
+        }
+        if !state.pinned.is_empty() {
+            state.has_used_pin |= state.pinned.remove(&read());
         }
         Some(result)
     }

@@ -1,5 +1,8 @@
 //! The threads that read for one state machine. One suffices while the disk is fast. Another starts whenever a job has
 //! had to wait, so that a slow read delays no other.
+//!
+//! Reads are admitted by bytes: none starts while the pool holds [`HELD_BYTES_MAX`] of results. One job at a time may go
+//! beyond that, because unfinished jobs could otherwise wait for each other.
 
 use std::collections::VecDeque;
 use std::sync::{Arc, Mutex};
@@ -7,6 +10,7 @@ use std::task::Waker;
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
+use quorate_core::limits::TRANSACTION_READ_BYTES_MAX;
 use quorate_core::storage::PageLimit;
 use tokio::runtime::Handle;
 
@@ -18,6 +22,8 @@ use crate::values::Folder;
 
 /// The maximum number of threads.
 const WORKERS_MAX: usize = 64;
+/// The size of the results, of unfinished and of uncollected jobs, at which no further read starts.
+const HELD_BYTES_MAX: usize = GENERATION_BYTES;
 /// The wait after which a job gets another thread.
 const WAIT_MAX: Duration = Duration::from_millis(1);
 
@@ -30,20 +36,102 @@ pub(super) enum Read {
 /// The misses of one dry run. One thread reads them in turn, so that a background job cannot take all threads.
 pub(super) type Job = Vec<Read>;
 
+/// A job, and its results so far.
+#[derive(Default)]
+struct Load {
+    job: Job,
+    /// The number of its reads that have been made.
+    made: usize,
+    entries: Vec<Entry>,
+    /// The size of the entries' rows, and their weight.
+    bytes: usize,
+    weight: usize,
+    /// True for the job that may exceed the limit. Its results count only once it has finished.
+    is_exempt: bool,
+}
+
+impl Load {
+    /// Makes the next read, and returns the weight that it has added. Beyond the size of a generation, a read only warms
+    /// the page cache and finds bad sectors.
+    fn read_next<F: Folder>(&mut self, store: &Journaled<F>) -> usize {
+        let (recorder, before) = (Recorder::default(), self.weight);
+        // Errors are recorded too.
+        match self.job[self.made] {
+            Read::Get(table, ref key) => drop(store.get_from(&recorder, table, key)),
+            Read::Scan { table, ref from, ref to, rows, bytes } => {
+                drop(store.scan_from(&recorder, table, from, to.as_deref(), PageLimit { rows, bytes }));
+            }
+        }
+        self.made += 1;
+        if self.bytes < GENERATION_BYTES {
+            for entry in recorder.finish() {
+                self.bytes += entry.bytes();
+                self.weight += entry.weight();
+                self.entries.push(entry);
+            }
+        }
+        self.weight - before
+    }
+
+    fn is_finished(&self) -> bool {
+        match self.job.get(self.made) {
+            None => true,
+            // A request for strong keys is rejected before it has read more.
+            Some(Read::Get(Table::Strong, _)) => self.bytes > TRANSACTION_READ_BYTES_MAX,
+            Some(_) => false,
+        }
+    }
+}
+
 #[derive(Default)]
 struct Queues {
-    jobs: VecDeque<(Instant, Job)>,
+    jobs: VecDeque<(Instant, Load)>,
     done: Vec<(Job, Vec<Entry>)>,
+    /// The weight of all results, and of those in `done`.
+    held_bytes: usize,
     done_bytes: usize,
+    has_exempt_job: bool,
     workers: usize,
 }
 
 impl Queues {
-    /// Results that the state machine has not collected hold up further jobs, which bounds their memory.
-    fn next(&mut self) -> Option<Job> {
-        let job = self.jobs.pop_front_if(|_| self.done_bytes < GENERATION_BYTES);
-        self.workers -= usize::from(job.is_none());
-        job.map(|(_, job)| job)
+    /// Returns whether another read may start: within the limit, or because no result is about to free memory.
+    const fn has_capacity(&self) -> bool {
+        self.held_bytes < HELD_BYTES_MAX || self.done.is_empty() && !self.has_exempt_job
+    }
+
+    /// Returns the job whose next read a worker makes. Without one, the worker must end.
+    fn next(&mut self) -> Option<Load> {
+        let has_capacity = self.has_capacity();
+        let Some((_, mut load)) = self.jobs.pop_front_if(|_| has_capacity) else {
+            self.workers -= 1;
+            return None;
+        };
+        if self.held_bytes >= HELD_BYTES_MAX {
+            self.held_bytes -= load.weight;
+            self.has_exempt_job = true;
+            load.is_exempt = true;
+        }
+        Some(load)
+    }
+
+    /// Accounts for a read of a job, and continues like [`Self::next`].
+    fn after_read(&mut self, load: Load, weight: usize) -> Option<Load> {
+        if !load.is_exempt {
+            self.held_bytes += weight;
+        } else if load.is_finished() {
+            self.held_bytes += load.weight;
+            self.has_exempt_job = false;
+        } else {
+            return Some(load);
+        }
+        if load.is_finished() {
+            self.done_bytes += load.weight;
+            self.done.push((load.job, load.entries));
+        } else {
+            self.jobs.push_front((Instant::now(), load));
+        }
+        self.next()
     }
 }
 
@@ -61,7 +149,10 @@ impl<F: Folder> Pool<F> {
     /// Queues jobs, and starts a thread if one is needed. It wakes the caller when it runs out of jobs.
     pub(super) fn submit(&self, jobs: impl Iterator<Item = Job>, caller: &Waker) {
         let (now, mut queues) = (Instant::now(), locked(&self.queues));
-        queues.jobs.extend(jobs.map(|job| (now, job)));
+        queues.jobs.extend(jobs.map(|job| (now, Load { job, ..Load::default() })));
+        if !queues.has_capacity() {
+            return;
+        }
         let workers = queues.workers;
         let Some((since, _)) = queues.jobs.front_mut() else { return };
         if workers == 0 || workers < WORKERS_MAX && now - *since >= WAIT_MAX {
@@ -79,38 +170,16 @@ impl<F: Folder> Pool<F> {
 
     pub(super) fn take_done(&self) -> Vec<(Job, Vec<Entry>)> {
         let mut queues = locked(&self.queues);
-        queues.done_bytes = 0;
+        queues.held_bytes -= std::mem::take(&mut queues.done_bytes);
         std::mem::take(&mut queues.done)
     }
 }
 
 fn work<F: Folder>(store: &Journaled<F>, queues: &Mutex<Queues>, caller: &Waker) {
     let mut next = locked(queues).next();
-    while let Some(job) = next {
-        let entries = load(store, &job);
-        let mut queues = locked(queues);
-        queues.done_bytes += entries.iter().map(Entry::weight).sum::<usize>();
-        queues.done.push((job, entries));
-        next = queues.next();
+    while let Some(mut load) = next {
+        let weight = load.read_next(store);
+        next = locked(queues).after_read(load, weight);
     }
     caller.wake_by_ref();
-}
-
-/// Makes the reads of a job. Beyond the size of a generation, they only warm the page cache and find bad sectors.
-fn load<F: Folder>(store: &Journaled<F>, job: &Job) -> Vec<Entry> {
-    let (mut entries, mut recorded) = (Vec::new(), 0);
-    for read in job {
-        let recorder = Recorder::default();
-        // Errors are recorded too.
-        match *read {
-            Read::Get(table, ref key) => drop(store.get_from(&recorder, table, key)),
-            Read::Scan { table, ref from, ref to, rows, bytes } => {
-                drop(store.scan_from(&recorder, table, from, to.as_deref(), PageLimit { rows, bytes }));
-            }
-        }
-        if recorded < GENERATION_BYTES {
-            entries.extend(recorder.finish().into_iter().inspect(|entry| recorded += entry.bytes()));
-        }
-    }
-    entries
 }

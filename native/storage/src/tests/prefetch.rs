@@ -79,3 +79,25 @@ fn work_that_needs_more_than_the_buffer_holds_still_proceeds() {
         assert_eq!(rows.iter().filter(is_intact).count(), rows.len());
     });
 }
+
+#[test]
+fn no_row_is_loaded_twice_although_the_disk_is_faster_than_the_work() {
+    with_prefetch(StorageKind::Lsm, |store| {
+        let mut waiting: Vec<Row> = (0..60).map(|key| (Space::Objects, vec![key], Some(vec![key; 1 << 20]))).collect();
+        store.clone().apply(batch(&waiting)).expect("applies");
+        let is_loaded = |(space, key, _): &Row| store.is_loaded(&mut || drop(store.get(*space, key)));
+        let jobs = || store.prefetcher().expect("enabled").job_counts();
+        assert!(!waiting.iter().any(is_loaded));
+        // Each turn waits for further results, and serves one read.
+        while !waiting.is_empty() {
+            let has_results = || {
+                store.start_loads(Waker::noop());
+                (store.has_loads() || jobs().1 == 0).then_some(())
+            };
+            quorate_local::poll(Duration::from_secs(60), Duration::from_millis(1), has_results).expect("the rows load");
+            store.collect_loads();
+            waiting.remove(waiting.iter().position(is_loaded).expect("a row is loaded"));
+            assert_eq!(jobs().0, 0, "a row was evicted before its use");
+        }
+    });
+}

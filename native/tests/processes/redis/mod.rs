@@ -17,6 +17,7 @@ mod large_commands;
 mod late_writes;
 mod limits;
 mod malformed;
+mod memory;
 mod protocol;
 mod scripts;
 mod siblings;

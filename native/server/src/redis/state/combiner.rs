@@ -126,8 +126,11 @@ fn combined(group: &[Waiting]) -> StrongQuery {
 async fn execute_group(runtime: Arc<Runtime>, group: Vec<Waiting>) {
     let waiters = Waiter::Group(group.iter().map(|waiting| waiting.waiter.clone()).collect());
     let result = execute(&runtime, waiters, combined(&group)).await;
+    // Each caller repeats such a read with a larger reservation. Alone, it would load a large value only to be rejected.
+    let needs_reservation = result == Err(TransactionError::ReadsTooMuch.into()) && !group[0].query.is_proposal();
     // These errors change nothing, and may concern only one of the keys or clients.
     if group.len() > 1
+        && !needs_reservation
         && matches!(result, Err(StrongError::Transaction(_) | StrongError::Corrupt { .. } | StrongError::Abandoned))
     {
         let alone =
