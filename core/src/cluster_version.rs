@@ -35,6 +35,8 @@ impl ClusterVersion {
     pub const LARGE_COLLECTIONS: Self = Self(19);
     /// Programs have the limits of [`crate::transaction::ProgramLimits::NEWEST`].
     pub(crate) const LARGE_PROGRAMS: Self = Self(19);
+    /// The strong keys have a catalog of the Redis keys.
+    pub(crate) const CATALOG: Self = Self(19);
     /// The highest version that this release supports.
     pub const NEWEST: Self = Self::KEPT_WRITES;
 

@@ -49,6 +49,7 @@ pub mod outage;
 pub mod planted;
 pub mod prefetch;
 pub mod raft;
+pub mod redis_key;
 pub mod request;
 pub mod ring;
 pub mod rng;

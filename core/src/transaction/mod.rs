@@ -1,5 +1,6 @@
 //! Transactions on strong keys, and their outcomes. These are plain data types; `strong` executes them.
 
+mod catalog;
 mod evaluation;
 mod pages;
 mod program;
@@ -12,6 +13,7 @@ use core::fmt;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
+pub use self::catalog::{CatalogQuery, CatalogResponse, KeyCount, KeySummary};
 pub(crate) use self::evaluation::Effects;
 pub use self::evaluation::{Evaluated, Evaluation, Execution, Item, Snapshot, Write};
 pub use self::pages::{PagesId, ROOT_TYPE_PREFIX};

@@ -8,7 +8,10 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
 use super::pages::RESERVED;
-use super::{Outcome, Program, Revision, Stored, StrongIdempotencyKey, StrongKey, Transaction, TransactionError};
+use super::{
+    CatalogQuery, CatalogResponse, Outcome, Program, Revision, Stored, StrongIdempotencyKey, StrongKey, Transaction,
+    TransactionError,
+};
 use crate::id::NodeId;
 
 /// A client's request for strong keys.
@@ -90,6 +93,8 @@ pub enum StrongQuery {
         /// The program.
         program: Program,
     },
+    /// Reads the catalog of the Redis keys. Responds with [`ResponsePayload::Catalog`].
+    Catalog(CatalogQuery),
 }
 
 impl StrongQuery {
@@ -210,6 +215,8 @@ pub enum ResponsePayload {
     },
     /// Each requested key, or `None` if it does not exist.
     Values(Vec<Option<Stored>>),
+    /// The names or numbers of Redis keys.
+    Catalog(CatalogResponse),
 }
 
 /// The reason why a request for strong keys failed.

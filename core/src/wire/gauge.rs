@@ -22,6 +22,8 @@ const GROWN: &[(&str, u32, ClusterVersion)] = &[
     ("Content", 7, ClusterVersion::KEPT_WRITES),
     ("Scope", 3, ClusterVersion::KEPT_WRITES),
     ("StrongMessage", 18, ClusterVersion::KEPT_WRITES),
+    ("StrongQuery", 9, ClusterVersion::CATALOG),
+    ("ResponsePayload", 7, ClusterVersion::CATALOG),
     ("StrongError", 10, ClusterVersion::KEPT_WRITES),
 ];
 

@@ -1,18 +1,12 @@
-//! The names under which Redis keys are stored. The key `k` of database 3 is `redis/3/k`. A `%`, and any byte that is not
-//! part of valid UTF-8, is percent-encoded, so that every key can be named over HTTP.
+//! The keys and database numbers in commands. [`quorate_core::redis_key`] defines their stored names.
 
-use std::fmt::Write as _;
-
-use bytes::Bytes;
 use quorate_core::limits::KEY_BYTES_MAX;
+pub use quorate_core::redis_key::{PREFIX, from_stored_name, stored_name};
 use quorate_core::transaction::StrongKey;
 
 use crate::error::Error;
 use crate::limits::DATABASES;
 use crate::number::integer;
-
-/// The prefix of the keys of all databases.
-pub const PREFIX: &str = "redis/";
 
 /// Parses the number of a database.
 ///
@@ -22,20 +16,6 @@ pub fn database_number(arg: &[u8]) -> Result<u8, Error> {
     let number = i32::try_from(integer(arg)?)
         .map_err(|_| Error::fixed("ERR value is out of range, value must between -2147483648 and 2147483647"))?;
     u8::try_from(number).ok().filter(|number| *number < DATABASES).ok_or(Error::fixed("ERR DB index is out of range"))
-}
-
-/// Returns the stored name of a key. The empty key gives the prefix of its database.
-#[must_use]
-pub fn stored_name(database: u8, key: &[u8]) -> String {
-    let mut name = String::with_capacity(PREFIX.len() + 3 + key.len());
-    write!(name, "{PREFIX}{database}/").expect("a string grows");
-    for chunk in key.utf8_chunks() {
-        let mut parts = chunk.valid().split('%');
-        name.extend(parts.next());
-        parts.for_each(|part| name.extend(["%25", part]));
-        chunk.invalid().iter().for_each(|byte| write!(name, "%{byte:02X}").expect("a string grows"));
-    }
-    name
 }
 
 /// Returns the strong key that stores a key.
@@ -50,19 +30,6 @@ pub fn strong_key(database: u8, key: &[u8]) -> Result<StrongKey, Error> {
 #[must_use]
 pub fn too_long() -> Error {
     Error::new(format_args!("key is too long: with its prefix '{PREFIX}DB/' it may have {KEY_BYTES_MAX} bytes"))
-}
-
-/// Returns the key that a name stores. `None` if it is in another database, or if no key is stored under that name.
-#[must_use]
-pub fn from_stored_name(database: u8, name: &[u8]) -> Option<Bytes> {
-    let mut parts = name.strip_prefix(stored_name(database, b"").as_bytes())?.split(|byte| *byte == b'%');
-    let mut key = parts.next()?.to_vec();
-    for part in parts {
-        let (digits, rest) = part.split_at_checked(2)?;
-        key.push(u8::from_str_radix(str::from_utf8(digits).ok()?, 16).ok()?);
-        key.extend_from_slice(rest);
-    }
-    (stored_name(database, &key).as_bytes() == name).then(|| key.into())
 }
 
 #[cfg(test)]

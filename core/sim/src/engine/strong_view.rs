@@ -160,6 +160,7 @@ fn operation_of(query: &StrongQuery) -> Option<(OperationKind, &StrongKey, Optio
         | StrongQuery::Recover { .. }
         | StrongQuery::Advance { .. }
         | StrongQuery::Read { .. }
+        | StrongQuery::Catalog(_)
         | StrongQuery::Run { .. } => None,
     }
 }
@@ -188,6 +189,7 @@ fn outcome_of(reply: &StrongReply) -> OutcomeView {
         | ResponsePayload::Changes(_)
         | ResponsePayload::Events { .. }
         | ResponsePayload::Recovered { .. }
+        | ResponsePayload::Catalog(_)
         | ResponsePayload::Values(_) => OutcomeView::Written,
     }
 }

@@ -1,10 +1,11 @@
-//! The commands that the leader proposes on its own: they record the clock, expire keys, and compact the history and
-//! idempotency keys.
+//! The commands that the leader proposes on its own: they record the clock, expire keys, compact the history and
+//! idempotency keys, and build the catalog.
 
 use alloc::collections::VecDeque;
 
 use bytes::Bytes;
 
+use crate::cluster_version::ClusterVersion;
 use crate::planted::planted;
 use crate::raft::Index;
 use crate::storage::{Storage, StorageError};
@@ -30,8 +31,8 @@ pub(super) struct Maintenance {
     /// The last scan for expiry times that `Progress` does not cover: whether the map was bounded, and the earliest
     /// expiry time.
     searched: Option<(bool, Option<u64>)>,
-    /// The revision and the compaction progress after the last maintenance command.
-    reached: (Revision, Revision),
+    /// The revision, and the progress of compaction and of the catalog, after the last maintenance command.
+    reached: (Revision, Revision, Option<Bytes>),
     /// The entry that advances the revision after a recovery.
     advance: Option<Index>,
     /// True if the next command waits for rows.
@@ -59,8 +60,9 @@ impl Maintenance {
         if !self.forget_applied(state.applied.index) || !replica.is_ready_leader() {
             return Ok(());
         }
-        let reached = (state.revision, state.dropped);
-        let has_progressed = core::mem::replace(&mut self.reached, reached) != reached;
+        let reached = (state.revision, state.dropped, replica.state_machine().uncatalogued_from());
+        let has_progressed = self.reached != reached;
+        self.reached = reached;
         planted!(context.bugs(), ExpiryWaitsInLine, return Ok(()));
         if has_progressed { self.propose(context, replica) } else { Ok(()) }
     }
@@ -135,7 +137,10 @@ impl Maintenance {
         planted!(context.bugs(), IdleClockStops, needs_clock = map.is_sweeping());
         let ticks = needs_clock && clock_ms >= map.progress.maintained_ms + TICK_MS;
         let compacts = compaction_revision > map.state.compaction_revision || map.has_compaction_backlog(clock_ms);
-        if batch.is_empty && !(is_idle && (ticks || compacts)) {
+        let catalogues = context.cluster_version() >= ClusterVersion::CATALOG
+            && map.uncatalogued_from().is_some()
+            && !replica.is_short_of_space(context);
+        if batch.is_empty && !(is_idle && (ticks || compacts || catalogues)) {
             return Ok(false);
         }
         let action = Action::Maintain { compaction_revision, expire_before: batch.before.clone() };

@@ -14,7 +14,7 @@ use crate::storage::{PageLimit, Storage};
 use crate::strong::context::Context;
 use crate::strong::replica::Replica;
 use crate::strong::state_machine::{StateMachine, prefetch_rows};
-use crate::transaction::{ReadConsistency, StrongKey, StrongQuery};
+use crate::transaction::{CatalogQuery, ReadConsistency, StrongKey, StrongQuery};
 
 /// What has been admitted since the last timer.
 #[derive(Clone, Debug, Default)]
@@ -101,7 +101,10 @@ impl Requests {
 fn key_count(request: &Request) -> usize {
     let keys = match &request.query {
         StrongQuery::Read { keys, .. } => keys.len(),
-        StrongQuery::List { limit, .. } => (*limit).min(PAGE.rows) as usize,
+        StrongQuery::List { limit, .. } | StrongQuery::Catalog(CatalogQuery::Names { limit, .. }) => {
+            (*limit).min(PAGE.rows) as usize
+        }
+        StrongQuery::Catalog(CatalogQuery::Sample { .. }) => PAGE.rows as usize,
         StrongQuery::Transact { transaction, .. } => transaction.keys(),
         _ if let Some(program) = request.program() => program.keys.len() + program.watched.len(),
         _ => 1,
@@ -142,6 +145,7 @@ fn prefetch<S: Storage>(map: &StateMachine, storage: &S, request: &Request) -> u
             let _ = map.time_of(storage, at);
             bytes += map.prefetch_list(storage, range, at, PageLimit { rows: (*limit).clamp(1, PAGE.rows), ..PAGE });
         }
+        StrongQuery::Catalog(query) => _ = map.query_catalog(storage, query),
         StrongQuery::Run { program, .. } => {
             for absent in program.watched.iter().filter(|watched| watched.version.is_none()) {
                 if bytes > bytes_max {

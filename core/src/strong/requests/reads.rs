@@ -39,6 +39,7 @@ pub(super) fn needs_no_read_index(replica: &Replica, query: &StrongQuery) -> boo
         | StrongQuery::Recover { .. }
         | StrongQuery::Events { .. }
         | StrongQuery::Read { .. }
+        | StrongQuery::Catalog(_)
         | StrongQuery::Run { .. } => false,
     }
 }
@@ -192,6 +193,7 @@ impl Requests {
                 page.keys.retain(|(_, stored)| !map.is_expired(stored, made_ms));
                 ResponsePayload::Keys(page)
             }
+            StrongQuery::Catalog(query) => ResponsePayload::Catalog(map.query_catalog(&context.storage, query)?),
             StrongQuery::Watch { .. } => {
                 self.pending.set_state(number, State::Watching { since: revision });
                 return self.check_watch(context, replica, number);

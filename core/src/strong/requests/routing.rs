@@ -8,6 +8,7 @@ use super::bootstrap::NotReady;
 use super::proposals::advance_rejection;
 use super::reads::{needs_no_read_index, serves_read};
 use super::request::{Caller, Request, RequestNumber, State};
+use crate::cluster_version::ClusterVersion;
 use crate::id::RequestId;
 use crate::lease::{Grant, Lease};
 use crate::message::StrongMessage;
@@ -15,7 +16,9 @@ use crate::planted::planted;
 use crate::storage::{Storage, StorageError};
 use crate::strong::context::Context;
 use crate::strong::replica::Replica;
-use crate::transaction::{ResponsePayload, StrongError, StrongQuery, StrongReply, StrongRequest, StrongResponse};
+use crate::transaction::{
+    CatalogResponse, ResponsePayload, Revision, StrongError, StrongQuery, StrongReply, StrongRequest, StrongResponse,
+};
 
 /// Returns whether routing a query reads the rows of its keys.
 fn reads_at_once(replica: &Replica, query: &StrongQuery) -> bool {
@@ -45,6 +48,11 @@ impl Requests {
         }
         if let Some(error) = self.pending.earlier_rejection(&caller) {
             return caller.reply(context, Err(error));
+        }
+        if matches!(request.query, StrongQuery::Catalog(_)) && context.cluster_version() < ClusterVersion::CATALOG {
+            // The leader may be unable to decode it.
+            let found = ResponsePayload::Catalog(CatalogResponse::Unavailable);
+            return caller.reply(context, Ok(StrongResponse { revision: Revision(0), clock_ms: 0, found }));
         }
         let rejection = match &request.query {
             query if self.pending.is_full(query) => Some(StrongError::Overloaded),

@@ -63,7 +63,12 @@ impl StateMachine {
     }
 
     fn save_state<S: Storage>(&self, buffer: &mut WriteBuffer<'_, S>) -> Result<(), StorageError> {
-        buffer.put_with(&self.generation.state(), &self.state, self.is_bounded.then_some(&self.progress));
+        let key = self.generation.state();
+        if self.is_bounded {
+            buffer.put_with(&key, &(&self.state, &self.progress), self.catalog.as_ref());
+        } else {
+            buffer.put(&key, &self.state);
+        }
         buffer.write()
     }
 
@@ -89,6 +94,11 @@ impl StateMachine {
             // Before this version, each replica counted from its own start.
             self.progress = Progress { last_use_ms: command.clock_ms, ..Progress::default() };
             self.is_bounded = true;
+        }
+        self.begin_catalog(command.cluster_version);
+        if compaction_revision.is_some() {
+            let result = self.extend_catalog(buffer);
+            self.tolerate(result, ())?;
         }
         if compacts {
             if let Some(compaction_revision) = compaction_revision

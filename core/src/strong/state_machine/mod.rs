@@ -10,12 +10,14 @@
 //!   expiry  compaction               the removal of expired keys and old history
 //!   revision                         the rows of one revision
 //! history  changes                 reads at a revision; changes for watches
+//! catalog                          the names and numbers of the Redis keys, apart from their values
 //! prefetch                         the rows that commands and queries are going to read
 //! rows  codec  write_buffer        row keys, row contents, and batched writes
 //! model                            a naive reference for tests and the simulator
 //! ```
 
 mod apply;
+mod catalog;
 mod changes;
 mod codec;
 mod command;

@@ -84,6 +84,7 @@ impl StateMachine {
         }
         if let Some(clock_ms) = maintenance_ms {
             self.prefetch_expiry(storage, &Bytes::new(), clock_ms);
+            let _ = self.uncatalogued_page(storage);
         }
     }
 

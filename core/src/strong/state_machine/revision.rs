@@ -58,6 +58,7 @@ impl StateMachine {
         }
         let (mut keys, mut history_bytes) = (Vec::new(), 0);
         for (key, Touched { before, after, has_changed }) in touched {
+            self.update_catalog(buffer, &key, &before, after.as_ref());
             let before = match before {
                 Before::Known(before) => before,
                 // The row of its expiry time stays, because that time is unknown. `expire` removes it.

@@ -10,6 +10,8 @@
 //! | names | id | the last transaction of that idempotency key |
 //! | state | nothing | [`super::state::State`] |
 //! | results | id | the results of that transaction, if they are large |
+//! | catalog | Redis key | [`crate::transaction::KeySummary`] |
+//! | samples | database, hash, Redis key | the database |
 //!
 //! Under the bounded rules (`migrate::is_bounded`), rows of `changes`, `names` and `state` have a suffix with further fields.
 
@@ -36,6 +38,8 @@ pub(in crate::strong) enum Table {
     Names = 4,
     State = 5,
     Results = 6,
+    Catalog = 7,
+    Samples = 8,
 }
 
 /// The length of the prefix of each row key: generation and table.

@@ -1,5 +1,6 @@
 //! The state machine of one replica, and the metadata that it stores beside the keys.
 
+use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 
 use bytes::Bytes;
@@ -11,7 +12,7 @@ use super::rows::{Generation, Table, is_in, number, read_past, within_table};
 use crate::planted::Planted;
 use crate::raft::{LogId, RaftConfiguration};
 use crate::storage::{Space, Storage, StorageError};
-use crate::transaction::{Revision, StrongKey};
+use crate::transaction::{KeyCount, Revision, StrongKey};
 
 /// The metadata of the state machine.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -55,6 +56,14 @@ pub(in crate::strong) struct Progress {
     pub(super) since_compaction: u64,
 }
 
+/// The progress and the totals of the catalog of the Redis keys.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Catalog {
+    /// The keys from this one on are not in the catalog yet. `None` once it is complete.
+    pub(super) missing_from: Option<Bytes>,
+    pub(super) counts: BTreeMap<u8, KeyCount>,
+}
+
 /// The changes of one revision. Its suffix is the value of `Progress::history_bytes` after that revision.
 #[derive(Debug, Serialize, Deserialize)]
 pub(super) struct ChangesRow {
@@ -71,6 +80,8 @@ pub(in crate::strong) struct StateMachine {
     /// commands.
     pub(in crate::strong) is_bounded: bool,
     pub(in crate::strong) progress: Progress,
+    /// The suffix after `progress`, from the first command of `ClusterVersion::CATALOG`.
+    pub(super) catalog: Option<Catalog>,
     pub(super) idempotency: IdempotencyCache,
     /// The last command applied, or else the last entry at the time of [`Self::read`].
     pub(in crate::strong) last_command: LogId,
@@ -88,14 +99,28 @@ impl StateMachine {
         bugs: Planted,
     ) -> Result<Self, StorageError> {
         let row = storage.get(Space::Strong, &generation.state())?;
-        let (state, progress): (State, Option<Progress>) = match row {
-            Some(row) => decode_with(&row)?,
+        let (state, progress): (State, Option<Progress>) = match &row {
+            Some(row) => decode_with(row)?,
             None => (State { configuration: first, ..State::default() }, None),
         };
         let is_bounded = progress.is_some();
+        let catalog = match &row {
+            Some(row) if is_bounded => decode_with::<(State, Progress), Catalog>(row)?.1,
+            _ => None,
+        };
         let progress = progress.unwrap_or_else(|| Progress { last_use_ms: state.clock_ms, ..Progress::default() });
         let (idempotency, last_command) = (IdempotencyCache::default(), state.applied);
-        Ok(Self { generation, state, is_bounded, progress, idempotency, last_command, is_only_replica: false, bugs })
+        Ok(Self {
+            generation,
+            state,
+            is_bounded,
+            progress,
+            catalog,
+            idempotency,
+            last_command,
+            is_only_replica: false,
+            bugs,
+        })
     }
 
     /// Reverts to the last written state, after [`Self::apply`] has failed.

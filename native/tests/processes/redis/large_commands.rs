@@ -60,7 +60,15 @@ fn the_limits_of_the_previous_release_apply_until_the_upgrade_is_finished() {
         let error = strong(node).call(command).to_string();
         assert!(error.contains(&format!("{limit}: split it, or run `quorate upgrade finish`")), "{error:.200}");
     }
+    let sizes = |client: &mut Client| ["DBSIZE", "KEYS page", "SCAN 0 COUNT 1000"].map(|line| client.run(line));
+    let before = sizes(&mut strong(node));
     wait_until("the upgrade finishes", || node.cli(&["upgrade", "finish"]).is_ok());
+    let lists = || node.try_metric(r#"quorate_strong_requests_total{operation="list",outcome="ok"}"#).unwrap_or(0);
+    wait_until("the catalog has the old keys", || {
+        let earlier = lists();
+        assert_eq!(sizes(&mut strong(node)), before);
+        lists() == earlier + before.len()
+    });
     for (command, limit) in &cases {
         wait_until(limit, || !matches!(strong(node).call(command), Value::Error(_)));
     }

@@ -1,5 +1,6 @@
 //! Tests of the state machine against a naive model that keeps a whole map for each revision.
 
+mod catalog;
 mod effects;
 mod pages;
 mod rules;
@@ -16,7 +17,7 @@ use super::idempotency::{IdempotencyRow, IdempotencySuffix, fingerprint};
 use super::idempotency_cache::IdempotencyCache;
 use super::model::Model;
 use super::rows::Generation;
-use super::state::{ChangesRow, Progress, State, StateMachine};
+use super::state::{Catalog, ChangesRow, Progress, State, StateMachine};
 use crate::cluster_version::ClusterVersion;
 use crate::id::RequestKey;
 use crate::planted::Planted;
@@ -25,7 +26,7 @@ use crate::rng::Rng;
 use crate::storage::{MemoryStore, PageLimit, Space, Storage as _};
 use crate::strong::replica::MemberRow;
 use crate::transaction::{
-    Compare, Condition, KeyRange, Op, Revision, Stored, StrongIdempotencyKey, StrongKey, Transaction,
+    Compare, Condition, KeyRange, KeySummary, Op, Revision, Stored, StrongIdempotencyKey, StrongKey, Transaction,
 };
 use crate::value::Value;
 use crate::wire::tests::check as check_form;
@@ -137,6 +138,8 @@ fn stored_forms_have_not_changed() {
     check_form::<IdempotencyRow>("strong/name");
     check_form::<IdempotencySuffix>("strong/name-suffix");
     check_form::<Progress>("strong/state-suffix");
+    check_form::<Catalog>("strong/state-catalog");
+    check_form::<KeySummary>("strong/catalog");
 }
 
 /// A voter that caches idempotency keys must end up with the same rows as one that reads them each time.

@@ -6,9 +6,9 @@ use std::time::Instant;
 
 use quorate_core::error::RequestError;
 use quorate_core::event::OperationKind;
-use quorate_core::limits::TRANSACTION_BYTES_MAX;
+use quorate_core::limits::{KEY_BYTES_MAX, STEP_ROWS_MAX, TRANSACTION_BYTES_MAX};
 use quorate_core::shard::{Reply, Request};
-use quorate_core::transaction::{ProgramLimits, StrongError, StrongQuery, StrongResponse};
+use quorate_core::transaction::{CatalogQuery, ProgramLimits, StrongError, StrongQuery, StrongResponse};
 use quorate_redis::Error;
 
 use super::clients::Clients;
@@ -131,6 +131,9 @@ impl Service {
         let reserved_bytes = match &query {
             StrongQuery::Read { bytes_max, .. } => usize::try_from(*bytes_max).unwrap_or(usize::MAX),
             StrongQuery::List { .. } => 2 * TRANSACTION_BYTES_MAX,
+            StrongQuery::Catalog(CatalogQuery::Names { .. } | CatalogQuery::Sample { .. }) => {
+                2 * STEP_ROWS_MAX as usize * KEY_BYTES_MAX
+            }
             _ => 0,
         };
         if reserved_bytes > UNCHARGED_BYTES {

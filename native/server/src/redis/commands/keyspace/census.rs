@@ -3,12 +3,12 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use quorate_redis::key::{PREFIX, database_number, from_stored_name};
+use quorate_core::redis_key::{PREFIX, database_of};
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep, timeout, timeout_at};
 
 use super::pages::{Cursor, Pages};
-use super::selection::{Listed, Selection};
+use super::selection::Selection;
 use crate::memory::Account;
 use crate::redis::limits::SCAN_COUNT_MAX;
 use crate::redis::state::key_counts::{Census, Databases};
@@ -55,8 +55,11 @@ async fn refresh(service: Arc<Service>, session: Session, selection: Selection, 
     });
 }
 
-/// Reads all pages. Returns `None` if one fails, or if no client wants the result any more.
+/// Reads the stored counts, or else all pages. Returns `None` if that fails, or if no client wants the result any more.
 async fn count(pages: Pages<'_>, census: &watch::Sender<Census>) -> Option<Databases> {
+    if let Some(databases) = pages.counts().await.ok()? {
+        return Some(databases);
+    }
     let budget = &pages.service.port(pages.session.port).key_counts;
     let (mut databases, mut cursor) = (Databases::new(), Some(Cursor::FIRST));
     while let Some(at) = cursor {
@@ -66,7 +69,7 @@ async fn count(pages: Pages<'_>, census: &watch::Sender<Census>) -> Option<Datab
         let begun = Instant::now();
         let page = pages.read(at, SCAN_COUNT_MAX).await;
         for listed in page.iter().flat_map(|page| &page.keys) {
-            let Some(database) = database_of(listed) else { continue };
+            let Some(database) = database_of(&listed.stored_name) else { continue };
             let count = databases.entry(database).or_default();
             count.keys += 1;
             count.expires += u64::from(listed.ttl_ms.is_some());
@@ -76,10 +79,4 @@ async fn count(pages: Pages<'_>, census: &watch::Sender<Census>) -> Option<Datab
         cursor = page.ok().filter(|_| census.borrow().is_wanted())?.next;
     }
     Some(databases)
-}
-
-/// Returns `None` for a name that was written over HTTP and is no Redis key.
-fn database_of(Listed { stored_name, .. }: &Listed) -> Option<u8> {
-    let database = database_number(stored_name.split(|byte| *byte == b'/').nth(1)?).ok()?;
-    from_stored_name(database, stored_name).map(|_| database)
 }

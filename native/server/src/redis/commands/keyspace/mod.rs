@@ -97,18 +97,29 @@ async fn keys(Call { service, session, args, .. }: Call<'_>) -> Result<Reply, Er
 
 async fn size(Call { service, session, .. }: Call<'_>) -> Result<Reply, Error> {
     let selection = Selection::of_database(session, None, None)?;
-    let mut walk = Walk::new(Pages { service, session, selection: &selection }, Cursor::FIRST);
-    let mut count = 0;
+    let pages = Pages { service, session, selection: &selection };
+    if let Some(databases) = pages.counts().await? {
+        let keys = databases.get(&session.database).map_or(0, |count| count.keys);
+        return Ok(Reply::Integer(keys.cast_signed()));
+    }
+    let (mut walk, mut count) = (Walk::new(pages, Cursor::FIRST), 0);
     while let Some(page) = walk.next().await? {
         count += page.len();
     }
     Ok(Reply::count(count))
 }
 
-/// Chooses among the keys that follow a random position of the ring, or among all strong keys, which are not hashed.
+/// Chooses among the keys that follow a random position of the catalog or the ring. Without a catalog, or for a token
+/// that sees only part of the database, it chooses among all strong keys.
 async fn random_key(Call { service, session, .. }: Call<'_>) -> Result<Reply, Error> {
     let selection = Selection::of_database(session, None, None)?;
     let random = || getrandom::u64().map_err(Error::new);
+    let pages = Pages { service, session, selection: &selection };
+    let mut sample = selection.matching(&pages.sample(random()?).await?)?;
+    if !sample.is_empty() {
+        let index = usize::try_from(random()? >> 32).unwrap_or_default() % sample.len();
+        return Ok(Reply::Bulk(sample.swap_remove(index)));
+    }
     let (starts, enough) = match session.port {
         Port::Strong => (vec![Cursor::FIRST], usize::MAX),
         Port::Eventual => (vec![Cursor::on_ring(random()?), Cursor::FIRST], RANDOM_KEY_CANDIDATES),

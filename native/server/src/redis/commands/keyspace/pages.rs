@@ -7,15 +7,18 @@ use quorate_core::limits::{PAGE_BYTES_MAX, TRANSACTION_KEYS_MAX};
 use quorate_core::listing::{Detail, ListRequest, ListedKey};
 use quorate_core::shard::Request;
 use quorate_core::transaction::{
-    KeyPage, KeyRange, Op, ReadConsistency, ResponsePayload, StrongError, StrongKey, StrongQuery, Transaction,
+    CatalogQuery, CatalogResponse, KeyCount, KeyPage, KeyRange, KeySummary, Op, ReadConsistency, ResponsePayload,
+    Stored, StrongError, StrongKey, StrongQuery, Transaction,
 };
 use quorate_redis::Error;
+use quorate_redis::key::stored_name;
 use quorate_redis::object::type_name;
 
 use super::selection::{Listed, Selection};
 use crate::epoch;
 use crate::redis::port::Port;
 use crate::redis::protocol::errors;
+use crate::redis::state::key_counts::{Count, Databases};
 use crate::redis::state::service::Service;
 use crate::redis::state::session::Session;
 use crate::runtime::ReplyBudget;
@@ -49,6 +52,24 @@ pub(super) struct Page<K> {
     pub(super) next: Option<Cursor>,
 }
 
+/// Where strong keys are listed from.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Source {
+    /// The catalog, if it is available.
+    Catalog,
+    /// The keys themselves. That includes the names below `redis/` that are no Redis keys, and limits a page in bytes.
+    Values,
+}
+
+fn listed(keys: Vec<(StrongKey, KeySummary)>, clock_ms: u64) -> Vec<Listed> {
+    let listed = |(key, summary): (StrongKey, KeySummary)| Listed {
+        stored_name: Bytes::copy_from_slice(key.as_bytes()),
+        type_name: type_name(&summary.content_type),
+        ttl_ms: summary.deadline_ms.map(|at| at.saturating_sub(clock_ms)),
+    };
+    keys.into_iter().map(listed).collect()
+}
+
 pub(super) struct Pages<'a> {
     pub(super) service: &'a Service,
     pub(super) session: &'a Session,
@@ -76,11 +97,11 @@ impl Pages<'_> {
 
     /// Reads a page. `count` limits the strong keys; a page of eventual keys has the core's size.
     pub(super) async fn read(&self, cursor: Cursor, count: usize) -> Result<Page<Listed>, Error> {
-        if self.service.is_standby(self.session.port, self.session.client.local_address) {
+        if self.is_standby() {
             return Ok(Page { keys: Vec::new(), next: None });
         }
         if self.session.port == Port::Strong {
-            return self.released(self.strong(&cursor.name, count)).await;
+            return self.released(self.strong(&cursor.name, count, Source::Catalog)).await;
         }
         let Page { keys, next } = self.eventual(cursor.arc, Detail::Keys).await?;
         let now_ms = epoch::corrected_ms();
@@ -96,6 +117,49 @@ impl Pages<'_> {
             })
         };
         Ok(Page { keys: keys.into_iter().filter_map(listed).collect(), next })
+    }
+
+    fn is_standby(&self) -> bool {
+        self.service.is_standby(self.session.port, self.session.client.local_address)
+    }
+
+    /// Returns whether the counts and samples of the strong keys' catalog cover exactly the selected keys.
+    fn has_totals(&self) -> bool {
+        self.session.port == Port::Strong && !self.is_standby() && self.selection.is_whole_databases()
+    }
+
+    /// Returns the number of keys in each selected database, or `None` if that takes listing them.
+    pub(super) async fn counts(&self) -> Result<Option<Databases>, Error> {
+        if !self.has_totals() {
+            return Ok(None);
+        }
+        let (response, clock_ms) = self.released(self.catalog(CatalogQuery::Counts)).await?;
+        let CatalogResponse::Counts(counts) = response else { return Ok(None) };
+        let selected = counts.into_iter().filter(|(database, _)| self.selection.covers(&stored_name(*database, b"")));
+        let count = |KeyCount { keys, expiring, deadline_sum_ms }| Count {
+            keys,
+            expires: expiring,
+            ttl_sum_ms: deadline_sum_ms.saturating_sub(u128::from(expiring) * u128::from(clock_ms)),
+        };
+        Ok(Some(selected.map(|(database, found)| (database, count(found))).collect()))
+    }
+
+    /// Returns keys at a random place in the session's database, or none if that takes listing them.
+    pub(super) async fn sample(&self, seed: u64) -> Result<Vec<Listed>, Error> {
+        if !self.has_totals() {
+            return Ok(Vec::new());
+        }
+        match self.released(self.catalog(CatalogQuery::Sample { database: self.session.database, seed })).await? {
+            (CatalogResponse::Names { keys, .. }, clock_ms) => Ok(listed(keys, clock_ms)),
+            _ => Ok(Vec::new()),
+        }
+    }
+
+    /// Also returns the group's clock.
+    async fn catalog(&self, query: CatalogQuery) -> Result<(CatalogResponse, u64), StrongError> {
+        let response = self.service.strong(StrongQuery::Catalog(query)).await?;
+        let ResponsePayload::Catalog(found) = response.found else { return Err(StrongError::Overloaded) };
+        Ok((found, response.clock_ms))
     }
 
     /// Deletes the keys of a page, and returns the start of the next.
@@ -117,28 +181,38 @@ impl Pages<'_> {
         result.map_err(|error| errors::of_strong(&error))
     }
 
-    async fn strong(&self, from: &Bytes, count: usize) -> Result<Page<Listed>, StrongError> {
+    async fn strong(&self, from: &Bytes, count: usize, source: Source) -> Result<Page<Listed>, StrongError> {
         let ranges = self.selection.prefixes.iter().map(|prefix| KeyRange::with_prefix(prefix.clone().into()));
         let mut ranges = ranges.skip_while(|range| range.to.as_ref().is_some_and(|to| to <= from));
         let Some(range) = ranges.next() else { return Ok(Page { keys: Vec::new(), next: None }) };
         let range = KeyRange { from: range.from.max(from.clone()), to: range.to };
-        let list =
-            StrongQuery::List { range, at: ReadConsistency::Now, limit: u32::try_from(count).unwrap_or(u32::MAX) };
-        let response = self.service.strong(list).await?;
+        let limit = u32::try_from(count).unwrap_or(u32::MAX);
+        let (keys, next) = if source == Source::Catalog
+            && let (CatalogResponse::Names { keys, next }, clock_ms) =
+                self.catalog(CatalogQuery::Names { range: range.clone(), limit }).await?
+        {
+            (listed(keys, clock_ms), next)
+        } else {
+            self.list_with_values(range, limit).await?
+        };
+        let next = next.or_else(|| ranges.next().map(|range| range.from));
+        Ok(Page { keys, next: next.map(|name| Cursor { name, arc: 0 }) })
+    }
+
+    async fn list_with_values(&self, range: KeyRange, limit: u32) -> Result<(Vec<Listed>, Option<Bytes>), StrongError> {
+        let response = self.service.strong(StrongQuery::List { range, at: ReadConsistency::Now, limit }).await?;
         let ResponsePayload::Keys(KeyPage { keys, next }) = response.found else {
             return Err(StrongError::Overloaded);
         };
-        let keys = keys.iter().map(|(key, stored)| Listed {
-            stored_name: Bytes::copy_from_slice(key.as_bytes()),
-            type_name: type_name(&stored.value.content_type),
-            ttl_ms: stored.deadline_ms.map(|at| at.saturating_sub(response.clock_ms)),
-        });
-        let next = next.or_else(|| ranges.next().map(|range| range.from));
-        Ok(Page { keys: keys.collect(), next: next.map(|name| Cursor { name, arc: 0 }) })
+        let summary = |(key, Stored { value, deadline_ms, .. })| {
+            (key, KeySummary { content_type: value.content_type, deadline_ms })
+        };
+        Ok((listed(keys.into_iter().map(summary).collect(), response.clock_ms), next))
     }
 
     async fn delete_strong(&self, from: &Bytes) -> Result<Option<Cursor>, StrongError> {
-        let (mut keys, next): (Vec<StrongKey>, _) = match self.strong(from, TRANSACTION_KEYS_MAX).await {
+        let (mut keys, next): (Vec<StrongKey>, _) = match self.strong(from, TRANSACTION_KEYS_MAX, Source::Values).await
+        {
             Ok(Page { keys, next }) => {
                 (keys.into_iter().filter_map(|listed| StrongKey::new(listed.stored_name).ok()).collect(), next)
             }

@@ -2,7 +2,8 @@
 
 use bytes::Bytes;
 use quorate_core::limits::KEY_BYTES_MAX;
-use quorate_redis::key::{from_stored_name, stored_name};
+use quorate_core::redis_key::database_of;
+use quorate_redis::key::{PREFIX, from_stored_name, stored_name};
 use quorate_redis::{Error, glob};
 
 use crate::redis::limits::MATCH_STEPS_MAX;
@@ -48,6 +49,13 @@ impl Selection {
     /// Returns whether a stored name has one of the prefixes.
     pub(super) fn covers(&self, stored_name: &str) -> bool {
         self.prefixes.iter().any(|prefix| stored_name.starts_with(prefix))
+    }
+
+    /// Returns whether each database is selected entirely or not at all, apart from the pattern and the type.
+    pub(super) fn is_whole_databases(&self) -> bool {
+        let is_database =
+            |prefix: &str| database_of(prefix.as_bytes()).is_some_and(|one| stored_name(one, b"") == prefix);
+        self.prefixes.iter().all(|prefix| prefix == PREFIX || is_database(prefix))
     }
 
     /// Returns the longest prefix of all selected names.
