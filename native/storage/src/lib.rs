@@ -189,10 +189,11 @@ impl Store {
         Self { reads: Reads::KeysOnly, ..self.clone() }
     }
 
-    /// Loads the rows of dry runs on the current runtime's blocking threads. Returns false in memory.
-    pub fn enable_prefetch(&mut self) -> bool {
+    /// Loads the rows of dry runs on the current runtime's blocking threads. Returns false in memory. They call
+    /// `collect_freed` after a large read, because other threads free its rows.
+    pub fn enable_prefetch(&mut self, collect_freed: fn()) -> bool {
         let Some(disk) = self.disk() else { return false };
-        let prefetcher = Prefetcher::new(Arc::clone(&disk.engine), tokio::runtime::Handle::current());
+        let prefetcher = Prefetcher::new(Arc::clone(&disk.engine), tokio::runtime::Handle::current(), collect_freed);
         self.reads = Reads::Prefetched(Box::new(prefetcher));
         true
     }

@@ -67,7 +67,7 @@ impl ShardMachine {
         waiters: Waiters,
         witness: EventSink,
     ) -> Self {
-        if shard.storage_mut().enable_prefetch() {
+        if shard.storage_mut().enable_prefetch(crate::process::memory::collect_freed) {
             shard.enable_prefetch();
         }
         let (callers, listed, log, spans, turn, early) = Default::default();

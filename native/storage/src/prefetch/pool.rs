@@ -23,9 +23,16 @@ use crate::values::Folder;
 /// The maximum number of threads.
 const WORKERS_MAX: usize = 64;
 /// The size of the results, of unfinished and of uncollected jobs, at which no further read starts.
-const HELD_BYTES_MAX: usize = GENERATION_BYTES;
+const HELD_BYTES_MAX: usize = GENERATION_BYTES / 2;
 /// The wait after which a job gets another thread.
 const WAIT_MAX: Duration = Duration::from_millis(1);
+/// The bytes that the threads are reading, judged by the last read, beyond which only a stall starts another. A read holds
+/// several copies of its row, and large rows keep a disk busy anyway.
+const READING_BYTES_MAX: usize = 1_024 * 1_024;
+/// The time without a finished read or a new thread that counts as a stall.
+const STALL: Duration = Duration::from_millis(50);
+/// The size of a read after which its thread lets the allocator reuse the rows that other threads have freed.
+const LARGE_READ_BYTES: usize = 128 * 1_024;
 
 #[derive(Clone, PartialEq, Eq, Hash)]
 pub(super) enum Read {
@@ -91,6 +98,9 @@ struct Queues {
     held_bytes: usize,
     done_bytes: usize,
     has_exempt_job: bool,
+    /// The weight of the last read, and the time at which it finished or a thread started.
+    last_read_bytes: usize,
+    progressed_at: Option<Instant>,
     workers: usize,
 }
 
@@ -117,6 +127,9 @@ impl Queues {
 
     /// Accounts for a read of a job, and continues like [`Self::next`].
     fn after_read(&mut self, load: Load, weight: usize) -> Option<Load> {
+        let now = Instant::now();
+        self.last_read_bytes = weight;
+        self.progressed_at = Some(now);
         if !load.is_exempt {
             self.held_bytes += weight;
         } else if load.is_finished() {
@@ -129,7 +142,7 @@ impl Queues {
             self.done_bytes += load.weight;
             self.done.push((load.job, load.entries));
         } else {
-            self.jobs.push_front((Instant::now(), load));
+            self.jobs.push_front((now, load));
         }
         self.next()
     }
@@ -139,11 +152,12 @@ pub(super) struct Pool<F: Folder> {
     pub(super) store: Arc<Journaled<F>>,
     queues: Arc<Mutex<Queues>>,
     runtime: Handle,
+    collect_freed: fn(),
 }
 
 impl<F: Folder> Pool<F> {
-    pub(super) fn new(store: Arc<Journaled<F>>, runtime: Handle) -> Self {
-        Self { store, queues: Arc::default(), runtime }
+    pub(super) fn new(store: Arc<Journaled<F>>, runtime: Handle, collect_freed: fn()) -> Self {
+        Self { store, queues: Arc::default(), runtime, collect_freed }
     }
 
     /// Queues jobs, and starts a thread if one is needed. It wakes the caller when it runs out of jobs.
@@ -154,13 +168,17 @@ impl<F: Folder> Pool<F> {
             return;
         }
         let workers = queues.workers;
+        let is_stalled = queues.progressed_at.is_none_or(|at| now - at >= STALL);
+        let may_grow = workers < WORKERS_MAX && (workers * queues.last_read_bytes < READING_BYTES_MAX || is_stalled);
         let Some((since, _)) = queues.jobs.front_mut() else { return };
-        if workers == 0 || workers < WORKERS_MAX && now - *since >= WAIT_MAX {
+        if workers == 0 || may_grow && now - *since >= WAIT_MAX {
             *since = now;
             queues.workers += 1;
+            queues.progressed_at = Some(now);
             drop(queues);
             let (store, queues, caller) = (Arc::clone(&self.store), Arc::clone(&self.queues), caller.clone());
-            self.runtime.spawn_blocking(move || work(&store, &queues, &caller));
+            let collect_freed = self.collect_freed;
+            self.runtime.spawn_blocking(move || work(&store, &queues, &caller, collect_freed));
         }
     }
 
@@ -175,10 +193,13 @@ impl<F: Folder> Pool<F> {
     }
 }
 
-fn work<F: Folder>(store: &Journaled<F>, queues: &Mutex<Queues>, caller: &Waker) {
+fn work<F: Folder>(store: &Journaled<F>, queues: &Mutex<Queues>, caller: &Waker, collect_freed: fn()) {
     let mut next = locked(queues).next();
     while let Some(mut load) = next {
         let weight = load.read_next(store);
+        if weight >= LARGE_READ_BYTES {
+            collect_freed();
+        }
         next = locked(queues).after_read(load, weight);
     }
     caller.wake_by_ref();

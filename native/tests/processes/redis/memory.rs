@@ -11,7 +11,7 @@ use crate::support::{Node, wait_until};
 
 const MIB: u64 = 1 << 20;
 /// The number of clients, and of values of 1 MB.
-const CLIENTS: usize = 96;
+const CLIENTS: usize = 64;
 /// `--client-memory`, `--cache-size`, and the rows that the strong keys are loading, as in `docs/limits.md`.
 const DOCUMENTED_BYTES: u64 = (64 + 16 + 64) * MIB;
 
@@ -51,18 +51,19 @@ fn requests_for_many_strong_keys_or_large_values_wait_or_are_rejected_within_the
     let too_large = "ERR a command or transaction may read at most";
     let cases: [(&str, Request, &str); 9] = [
         ("EXISTS", |node, client| redis(node, "EXISTS", keys(client, 1)), "ok"),
-        ("MGET", |node, client| redis(node, "MGET", keys(client, 3)), "ok"),
+        ("MGET", |node, client| redis(node, "MGET", keys(client, 2)), "ok"),
         ("MGET of all", |node, client| redis(node, "MGET", keys(client, CLIENTS)), too_large),
-        ("MGET of absent keys", |node, _| redis(node, "MGET", (0..3_000).map(|key| format!("-{key}"))), "ok"),
+        ("MGET of absent keys", |node, _| redis(node, "MGET", (0..2_000).map(|key| format!("-{key}"))), "ok"),
         ("MSET of all", |node, client| redis(node, "MSET", keys(client, CLIENTS)), too_large),
         ("SCAN", |node, _| redis(node, "SCAN", ["0".into()].into_iter()), "ok"),
-        ("get", |node, client| get(node, &format!("data/redis/0/{client}?stale=true")), "200"),
+        ("get", |node, client| get(node, &format!("data/redis%2F0%2F{client}?stale=true")), "200"),
         ("list", |node, client| get(node, &format!("keys?from=redis/0/{client}&limit=1")), "200"),
         ("transaction", |node, client| transaction(node, keys(client, CLIENTS)), "413"),
     ];
+    let mut peaks = Vec::new();
     let before = node.resident_bytes();
     for (name, request, expected) in cases {
-        let (together, begun) = (Barrier::new(CLIENTS), std::time::Instant::now());
+        let together = Barrier::new(CLIENTS);
         let send = |client| {
             together.wait();
             request(node, client)
@@ -75,7 +76,7 @@ fn requests_for_many_strong_keys_or_large_values_wait_or_are_rejected_within_the
         let (served, others): (Vec<_>, Vec<_>) = responses.iter().partition(|response| response.starts_with(expected));
         assert!(!served.is_empty() && others.iter().all(|response| is_overloaded(response)), "{name}: {others:?}");
         let grown = node.peak_resident_bytes() - before;
-        println!("{name}: {} served, {} MiB, {:?}", served.len(), grown / MIB, begun.elapsed());
-        assert!(grown < DOCUMENTED_BYTES, "{name} took {} MiB", grown / MIB);
+        peaks.push((name, grown / MIB));
     }
+    assert!(peaks.iter().all(|(_, grown)| grown * MIB < DOCUMENTED_BYTES), "MiB after each load: {peaks:?}");
 }

@@ -77,7 +77,7 @@ fn counts_names_and_samples_match_the_keys_without_reading_them() {
         let (from, to) = (map.generation.row(Table::Now, &[]), map.generation.end(Table::Now));
         let values = storage.scan(Space::Strong, &from, Some(&to), ALL).expect("reads");
         assert!(!values.more && counts.len() == 2 && counts[&0].keys > 300, "{counts:?}");
-        values.rows.iter().for_each(|(row, _)| _ = storage.corrupt(Space::Strong, row, Bytes::new()));
+        values.rows.iter().for_each(|(row, _)| storage.corrupt(Space::Strong, row, Bytes::new()));
 
         let names = |query| match map.query_catalog(&storage, &query) {
             Ok(CatalogResponse::Names { keys, next }) => (keys, next),
