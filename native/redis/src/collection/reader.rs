@@ -33,7 +33,7 @@ pub(crate) struct PageReader<'a> {
     pub(super) budget: &'a Budget,
     /// The pages that were read for the attempt, in order.
     read: &'a [StrongKey],
-    /// The most pages that fit into its program, beside the other keys.
+    /// The most pages that fit into its program, beside its named keys.
     pages_max: usize,
     used: RefCell<UsedPages>,
     has_missed: Cell<bool>,
