@@ -4,6 +4,7 @@ mod catalog;
 mod evaluation;
 mod pages;
 mod program;
+mod range;
 mod request;
 
 use alloc::collections::BTreeSet;
@@ -18,8 +19,9 @@ pub(crate) use self::evaluation::Effects;
 pub use self::evaluation::{Evaluated, Evaluation, Execution, Item, Snapshot, Write};
 pub use self::pages::{PagesId, ROOT_TYPE_PREFIX};
 pub use self::program::{KeyVersion, Program, ProgramLimits, Watched};
+pub use self::range::KeyRange;
 pub use self::request::{
-    Changed, KeyPage, KeyRange, ReadConsistency, ResponsePayload, StrongError, StrongQuery, StrongReply, StrongRequest,
+    Changed, KeyPage, ReadConsistency, ResponsePayload, StrongError, StrongQuery, StrongReply, StrongRequest,
     StrongResponse,
 };
 use crate::id::{NameError, RequestKey};

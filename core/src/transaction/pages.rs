@@ -5,11 +5,10 @@
 
 use bytes::Bytes;
 
+use super::range::RESERVED;
 use super::{KeyRange, StrongKey};
 use crate::value::Value;
 
-/// The start of every reserved key. It is not UTF-8, so no client can name such a key.
-pub(crate) const RESERVED: &[u8] = b"\xff\xff";
 /// The start of the content type of every root. Its value starts with its [`PagesId`].
 pub const ROOT_TYPE_PREFIX: &str = "application/x-quorate-paged-";
 

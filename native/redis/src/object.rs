@@ -8,8 +8,7 @@ use quorate_core::transaction::{ROOT_TYPE_PREFIX, Snapshot};
 use quorate_core::value::{ContentType, Value};
 
 use crate::collection::parts::with_reader;
-use crate::collection::{Collection, Member, PageReader, kind_of_root};
-use crate::crdt;
+use crate::collection::{Collection, PageReader, kind_of};
 use crate::error::Error;
 use crate::limits::{SMALL_BYTES_MAX, SMALL_MEMBERS_MAX};
 
@@ -21,15 +20,6 @@ const MALFORMED: Error =
 pub(crate) enum Object<'a> {
     String(Bytes),
     Collection(Box<Collection<'a>>),
-}
-
-/// Returns the type of the collection that a content type stores. Any other content type is a string.
-fn kind_of(content_type: &ContentType) -> Option<Kind> {
-    match CrdtType::of(content_type) {
-        Some(CrdtType::Map) => Some(Kind::Hash),
-        Some(CrdtType::Set) => Some(Kind::Set),
-        _ => Kind::of(content_type.as_str()).or_else(|| kind_of_root(content_type.as_str())),
-    }
 }
 
 /// Returns the Redis type of a stored value, as `TYPE` names it.
@@ -48,16 +38,7 @@ impl<'a> Object<'a> {
     /// Decodes a stored value. Fails for a malformed collection, which earlier releases accepted over HTTP.
     pub(crate) fn decode(value: &Value, reader: &'a PageReader<'a>) -> Result<Self, Error> {
         let Some(kind) = kind_of(&value.content_type) else { return Ok(Self::String(value.bytes.clone())) };
-        let collection = if CrdtType::of(&value.content_type).is_some() {
-            // The limits do not apply, because concurrent additions can take a CRDT beyond them.
-            merged_members(kind, &value.bytes).map(|members| Collection::of(kind, members, reader))
-        } else if Kind::of(value.content_type.as_str()).is_some() {
-            let elements = quorate_collection::decode(kind, &value.bytes).ok();
-            elements.map(|elements| Collection::of_elements(kind, &elements, &value.bytes, reader))
-        } else {
-            Collection::of_root(value, reader)
-        };
-        collection.filter(|collection| !collection.is_empty()).map(Self::from).ok_or(MALFORMED)
+        Collection::decode(kind, value, reader).map(Self::from).ok_or(MALFORMED)
     }
 }
 
@@ -65,13 +46,6 @@ impl<'a> From<Collection<'a>> for Object<'a> {
     fn from(collection: Collection<'a>) -> Self {
         Self::Collection(Box::new(collection))
     }
-}
-
-fn merged_members(kind: Kind, json: &[u8]) -> Option<Vec<Member>> {
-    if kind == Kind::Set {
-        return Some(crdt::set(json)?.into_iter().map(Member::named).collect());
-    }
-    Some(crdt::hash(json)?.into_iter().map(|(name, value)| Member { name, value, score: 0.0 }).collect())
 }
 
 /// Returns true if a value holds all of a valid collection, which is small.
@@ -149,6 +123,7 @@ mod tests {
     use quorate_core::transaction::PagesId;
 
     use super::*;
+    use crate::collection::Member;
 
     const HASH: &str = Kind::Hash.content_type();
     const SET: &str = Kind::Set.content_type();

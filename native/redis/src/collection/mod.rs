@@ -5,6 +5,7 @@
 //! decides how a collection is stored, at the end of each batch.
 //!
 //! ```text
+//! decode       opens the collection that a value stores
 //! tree  node   a counted B-tree; its nodes, and how they split and merge
 //! page         the encoding of pages and roots
 //! store        the pages of one collection
@@ -12,6 +13,7 @@
 //! parts        whole collections for HTTP clients: reads them in parts, and builds their pages
 //! ```
 
+mod decode;
 mod node;
 mod page;
 pub mod parts;
@@ -29,6 +31,7 @@ use quorate_collection::{Element, encode_score};
 use quorate_core::transaction::{PagesId, ROOT_TYPE_PREFIX, StrongKey, Write};
 use quorate_core::value::{ContentType, Value};
 
+pub(crate) use self::decode::kind_of;
 use self::node::Order;
 pub(crate) use self::node::{Key, Member};
 pub(crate) use self::reader::{DAMAGED, PageReader, UsedPages};

@@ -5,10 +5,9 @@ use quorate_collection::Kind;
 use quorate_core::transaction::{PagesId, Snapshot, StrongKey};
 use quorate_core::value::Value;
 
-use super::{Collection, PageReader, encode, root_type};
+use super::{Collection, PageReader, encode, kind_of, root_type};
 use crate::budget::Budget;
 use crate::limits::{PART_BYTES, PART_MEMBERS_MAX};
-use crate::object::Object;
 
 /// Consecutive members of a collection.
 #[derive(Debug)]
@@ -46,11 +45,8 @@ pub(crate) fn with_reader<T>(snapshot: &Snapshot, work: impl for<'a> FnOnce(&'a 
 /// See [`Unread`].
 pub fn read(value: &Value, pages: &Snapshot, from: usize, limit: usize) -> Result<Part, Unread> {
     with_reader(pages, |reader| {
-        let collection = match Object::decode(value, reader) {
-            Ok(Object::Collection(collection)) => collection,
-            Ok(Object::String(_)) => return Err(Unread::WrongType),
-            Err(_) => return Err(Unread::Damaged),
-        };
+        let kind = kind_of(&value.content_type).ok_or(Unread::WrongType)?;
+        let collection = Collection::decode(kind, value, reader).ok_or(Unread::Damaged)?;
         let total = collection.len();
         let from = from.min(total);
         let end = total.min(from + limit.min(PART_MEMBERS_MAX));

@@ -9,7 +9,7 @@ use serde::Serialize;
 
 use super::file::{FileError, Reader, Saved, SavedKey, SavedStrong};
 use super::gap::Gap;
-use crate::cli::copy::collection::is_large;
+use crate::cli::copy::value::is_large;
 
 /// A summary of an intact backup.
 #[derive(Debug, Default, Serialize)]

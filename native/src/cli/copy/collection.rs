@@ -9,25 +9,14 @@ use quorate_api::{
     UPLOAD_PAGES_MAX, encoded,
 };
 use quorate_client::raw::{Request, parse};
-use quorate_client::{Client, Error, Value};
-use quorate_collection::{Kind, Malformed, without_header};
+use quorate_client::{Client, Error};
+use quorate_collection::{Kind, without_header};
 use quorate_redis::collection::{kind_of_root, parts};
 
 use super::record::Record;
 
 /// The most bytes of pages in a request with several.
 const UPLOAD_BYTES: usize = 512 * 1_024;
-
-/// Returns the type of a value that is too large a collection for one strong key. It may still be malformed.
-pub(crate) fn large_kind(value: &Value) -> Option<Kind> {
-    let is_large = |kind: &Kind| quorate_collection::decode(*kind, &value.bytes) == Err(Malformed::TooLarge);
-    Kind::of(&value.content_type).filter(is_large)
-}
-
-/// Returns true if a value is a valid collection that needs pages.
-pub(crate) fn is_large(value: &Value) -> bool {
-    large_kind(value).is_some_and(|kind| quorate_collection::decode_any_size(kind, &value.bytes).is_ok())
-}
 
 /// If a key holds the root of a large collection, replaces its value with all members as of a revision.
 pub(crate) async fn expand(client: &Client, entry: &mut StrongEntry<'_>, revision: u64) -> Result<(), Error> {

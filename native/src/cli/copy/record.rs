@@ -9,8 +9,7 @@ use quorate_client::{Error, Value};
 use quorate_core::id::Key;
 use serde_json::value::RawValue;
 
-use super::collection::is_large;
-use super::value::{SavedValue, is_malformed, without_replaced};
+use super::value::{SavedValue, is_large, is_malformed, without_replaced};
 
 /// A key and all that it holds.
 #[derive(Debug)]

@@ -12,9 +12,9 @@ use quorate_client::{Client, Error};
 use serde::de::IgnoredAny;
 
 use super::cluster::is_about_the_key;
-use super::collection::{self, large_kind};
+use super::collection;
 use super::record::Record;
-use super::value::SavedValue;
+use super::value::{SavedValue, large_kind};
 
 /// The most keys in a batch. Each takes a condition and a step.
 pub(super) const BATCH_KEYS: usize = TRANSACTION_STEPS_MAX / 2;

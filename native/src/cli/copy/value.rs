@@ -4,14 +4,13 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use quorate_api::{CrdtType, StoredValue, present};
 use quorate_client::{Error, Value};
+use quorate_collection::{Kind, Malformed};
 use quorate_core::id::Key;
 use quorate_core::limits;
 use quorate_core::value::ContentType;
 use quorate_redis::object;
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
-
-use super::collection::large_kind;
 
 /// One value: JSON as it is, a CRDT, or bytes in Base64 with their content type.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
@@ -106,6 +105,17 @@ pub(super) fn is_malformed(value: &Value) -> bool {
         let stored = object::checked(quorate_core::value::Value { content_type, bytes: value.bytes.clone() });
         !stored.is_ok_and(|stored| stored.content_type.as_str() == value.content_type)
     })
+}
+
+/// Returns the type of a value that is too large a collection for one strong key. It may still be malformed.
+pub(super) fn large_kind(value: &Value) -> Option<Kind> {
+    let is_large = |kind: &Kind| quorate_collection::decode(*kind, &value.bytes) == Err(Malformed::TooLarge);
+    Kind::of(&value.content_type).filter(is_large)
+}
+
+/// Returns true if a value is a valid collection that needs pages.
+pub(crate) fn is_large(value: &Value) -> bool {
+    large_kind(value).is_some_and(|kind| quorate_collection::decode_any_size(kind, &value.bytes).is_ok())
 }
 
 /// Returns true if `--max-value-size` does not apply: to a CRDT, or to an integer or a collection in a strong key.
