@@ -473,6 +473,8 @@ fn responses_match_their_openapi_schemas() {
         let put = node.request("PUT", "/api/v1/strong/data/k", &json, br#"{ "value": 1 }"#);
         (put.status == 200).then_some(())
     });
+    let list = [("Content-Type", "application/x-redis-list")];
+    assert_eq!(node.request("PUT", "/api/v1/strong/data/list", &list, b"*1\r\n$1\r\na\r\n").status, 200);
     let enable = ["layout", "apply", "--feed-retention", "1h", "--yes"];
     node.cli(&enable).expect("the feed is enabled");
     let cursor = node.get("/api/v1/changes?since=now").json()["cursor"].take();
@@ -495,7 +497,8 @@ fn responses_match_their_openapi_schemas() {
         }
         let takes_key = path == "/kv/get" || path == "/api/v1/ring" || path.starts_with("/api/v1/replicas");
         let query = if path == "/api/v1/changes" { &since } else { ["", "?key=k"][usize::from(takes_key)] };
-        check(path, "get", "200", &node.get(&format!("{}{query}", path.replace("{key}", "k"))));
+        let key = if path.starts_with("/api/v1/strong/collection") { "list" } else { "k" };
+        check(path, "get", "200", &node.get(&format!("{}{query}", path.replace("{key}", key))));
     }
     for (path, status, body) in [
         ("/kv/set", "200", json!({ "key": "k", "value": 2 })),
