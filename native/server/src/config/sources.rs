@@ -215,7 +215,9 @@ fn parse_all(flag: &str, values: &[String]) -> Result<Options, String> {
 
 /// Returns true if a setting takes a fraction as text, so that a trailing zero would matter.
 fn is_text(flag: &str, number: f64) -> bool {
-    match [number.to_string(), format!("{number:?}0")].map(|text| parse_all(flag, &[text])) {
+    let short = number.to_string();
+    let padded = if short.contains('.') { format!("{short}0") } else { format!("{short}.0") };
+    match [short, padded].map(|text| parse_all(flag, &[text])) {
         [Ok(short), Ok(padded)] => !short.differences(&padded).is_empty(),
         _ => false,
     }
