@@ -268,8 +268,12 @@ fn the_survivors_recover_from_a_permanent_loss_of_quorum() {
     let force = |node: &Node, names: &[&str]| {
         node.cli(&[&["strong", "force", "--yes"], names].concat()).unwrap_or_else(|error| error)
     };
-    let rejected = force(&cluster.nodes[3], &["node-4", "node-5"]);
-    assert!(rejected.contains("is the leader"), "{rejected}");
+    // Until gossip has connected the node to all others, it refuses because they are running.
+    wait_until("the recovery is refused because there is a leader", || {
+        let rejected = force(&cluster.nodes[3], &["node-4", "node-5"]);
+        assert!(rejected.contains("is the leader") || rejected.contains("are still running"), "{rejected}");
+        rejected.contains("is the leader")
+    });
     cluster.nodes[..3].iter_mut().for_each(Node::kill);
     let left = &cluster.nodes[3];
     let lost = ["layout", "force", "node-1", "node-2", "node-3", "--yes", "--endpoint", &left.address()];
