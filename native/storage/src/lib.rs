@@ -190,10 +190,10 @@ impl Store {
     }
 
     /// Loads the rows of dry runs on the current runtime's blocking threads. Returns false in memory. They call
-    /// `collect_freed` after a large read, because other threads free its rows.
-    pub fn enable_prefetch(&mut self, collect_freed: fn()) -> bool {
+    /// `release_free` after a large read: other threads free its rows, which would stay resident in this one's heap.
+    pub fn enable_prefetch(&mut self, release_free: fn()) -> bool {
         let Some(disk) = self.disk() else { return false };
-        let prefetcher = Prefetcher::new(Arc::clone(&disk.engine), tokio::runtime::Handle::current(), collect_freed);
+        let prefetcher = Prefetcher::new(Arc::clone(&disk.engine), tokio::runtime::Handle::current(), release_free);
         self.reads = Reads::Prefetched(Box::new(prefetcher));
         true
     }

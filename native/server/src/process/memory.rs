@@ -17,11 +17,6 @@ pub(crate) fn release_free() {
     mi_collect(true);
 }
 
-/// Lets this thread reuse its blocks that other threads have freed; see [`HandedOut`].
-pub(crate) fn collect_freed() {
-    mi_collect(false);
-}
-
 /// Counts the bytes that a thread allocates for other threads to free. The allocator reuses such a block only at every
 /// hundredth slow allocation of its thread, so it would keep up to a hundred large values.
 #[derive(Default)]
@@ -34,7 +29,7 @@ impl HandedOut {
         self.0 += bytes;
         if self.0 >= Self::COLLECT_AFTER_BYTES {
             self.0 = 0;
-            collect_freed();
+            mi_collect(false);
         }
     }
 }

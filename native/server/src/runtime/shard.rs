@@ -67,7 +67,7 @@ impl ShardMachine {
         waiters: Waiters,
         witness: EventSink,
     ) -> Self {
-        if shard.storage_mut().enable_prefetch(crate::process::memory::collect_freed) {
+        if shard.storage_mut().enable_prefetch(crate::process::memory::release_free) {
             shard.enable_prefetch();
         }
         let (callers, listed, log, spans, turn, early) = Default::default();

@@ -27,7 +27,7 @@ use crate::epoch;
 use crate::memory::returned_bytes;
 use crate::observability::leaders::LeaderLog;
 use crate::observability::trace;
-use crate::process::memory::{HandedOut, collect_freed};
+use crate::process::memory::{HandedOut, release_free};
 
 pub(super) struct StrongMachine {
     strong: Strong<Store>,
@@ -62,7 +62,7 @@ impl StrongMachine {
         witness: EventSink,
         leaders: LeaderLog,
     ) -> Self {
-        if strong.storage_mut().enable_prefetch(collect_freed) {
+        if strong.storage_mut().enable_prefetch(release_free) {
             strong.enable_prefetch();
         }
         let (callers, next_token, replies, evaluations, stopping, log, corruption) = Default::default();

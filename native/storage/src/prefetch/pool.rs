@@ -31,7 +31,7 @@ const WAIT_MAX: Duration = Duration::from_millis(1);
 const READING_BYTES_MAX: usize = 1_024 * 1_024;
 /// The time without a finished read or a new thread that counts as a stall.
 const STALL: Duration = Duration::from_millis(50);
-/// The size of a read after which its thread lets the allocator reuse the rows that other threads have freed.
+/// The size of a read after which its thread returns freed memory to the operating system.
 const LARGE_READ_BYTES: usize = 128 * 1_024;
 
 #[derive(Clone, PartialEq, Eq, Hash)]
@@ -152,12 +152,12 @@ pub(super) struct Pool<F: Folder> {
     pub(super) store: Arc<Journaled<F>>,
     queues: Arc<Mutex<Queues>>,
     runtime: Handle,
-    collect_freed: fn(),
+    release_free: fn(),
 }
 
 impl<F: Folder> Pool<F> {
-    pub(super) fn new(store: Arc<Journaled<F>>, runtime: Handle, collect_freed: fn()) -> Self {
-        Self { store, queues: Arc::default(), runtime, collect_freed }
+    pub(super) fn new(store: Arc<Journaled<F>>, runtime: Handle, release_free: fn()) -> Self {
+        Self { store, queues: Arc::default(), runtime, release_free }
     }
 
     /// Queues jobs, and starts a thread if one is needed. It wakes the caller when it runs out of jobs.
@@ -177,8 +177,8 @@ impl<F: Folder> Pool<F> {
             queues.progressed_at = Some(now);
             drop(queues);
             let (store, queues, caller) = (Arc::clone(&self.store), Arc::clone(&self.queues), caller.clone());
-            let collect_freed = self.collect_freed;
-            self.runtime.spawn_blocking(move || work(&store, &queues, &caller, collect_freed));
+            let release_free = self.release_free;
+            self.runtime.spawn_blocking(move || work(&store, &queues, &caller, release_free));
         }
     }
 
@@ -193,12 +193,12 @@ impl<F: Folder> Pool<F> {
     }
 }
 
-fn work<F: Folder>(store: &Journaled<F>, queues: &Mutex<Queues>, caller: &Waker, collect_freed: fn()) {
+fn work<F: Folder>(store: &Journaled<F>, queues: &Mutex<Queues>, caller: &Waker, release_free: fn()) {
     let mut next = locked(queues).next();
     while let Some(mut load) = next {
         let weight = load.read_next(store);
         if weight >= LARGE_READ_BYTES {
-            collect_freed();
+            release_free();
         }
         next = locked(queues).after_read(load, weight);
     }
