@@ -163,14 +163,14 @@ test("the longest list is paged and filtered, on a phone", async (context) => {
 
 test("a large collection is read page by page, and follows its changes", async () => {
   const members = Array.from({ length: 5000 }, (_, rank) => [String(rank), `player-${rank}`]);
-  await strong("ZADD", "scores", ...members.flat());
-  await openKey("scores");
+  await strong("ZADD", "players", ...members.flat());
+  await openKey("players");
   await shows("A Redis sorted set of 5,000 members");
   await button("Next").click();
   await shows("player-39", ".key-preview");
   await button("Last").click();
   await shows("player-4999", ".key-preview");
-  await strong("ZADD", "scores", "9000", "player-1");
+  await strong("ZADD", "players", "9000", "player-1");
   await shows("9000", ".key-preview");
   await assertAccessible(page);
   assert.equal(await button("Save").count(), 0);
