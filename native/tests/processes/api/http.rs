@@ -477,8 +477,10 @@ fn responses_match_their_openapi_schemas() {
     assert_eq!(node.request("PUT", "/api/v1/strong/data/list", &list, b"*1\r\n$1\r\na\r\n").status, 200);
     let enable = ["layout", "apply", "--feed-retention", "1h", "--yes"];
     node.cli(&enable).expect("the feed is enabled");
-    let cursor = node.get("/api/v1/changes?since=now").json()["cursor"].take();
-    let since = format!("?since={}", cursor.as_str().expect("a cursor"));
+    let since = eventually("the feed is served", TIMEOUT, || {
+        let page = node.get("/api/v1/changes?since=now").json();
+        Some(format!("?since={}", page["cursor"].as_str()?))
+    });
     node.write("changed", &json!(1));
     let document = node.get("/openapi.json").json();
     let schema = |path: &str, method: &str, status: &str| {
