@@ -38,7 +38,7 @@ pub const BODY_TIMEOUT: Duration = Duration::from_secs(60);
 /// request on a closing connection.
 pub const IDLE_MAX: Duration = Duration::from_secs(650);
 /// Longest time for which a closing connection discards input, so that its client receives the last response.
-pub const LINGER_MAX: Duration = Duration::from_secs(30);
+pub const LINGER_MAX: Duration = Duration::from_secs(10);
 /// The silence that ends it earlier.
 pub const LINGER_SILENCE_MAX: Duration = Duration::from_secs(5);
 /// Longest idempotency key, in bytes.
