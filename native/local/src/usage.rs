@@ -30,6 +30,40 @@ fn ticks_of(stat: &str) -> Option<u64> {
     Some(next()? + next()?)
 }
 
+/// Returns the total user and system CPU time of the children that this process has waited for.
+pub fn children_cpu_time() -> io::Result<Duration> {
+    let ticks = parse(std::process::id(), "stat", children_ticks_of)?;
+    Ok(TICK.mul_f64(ticks as f64))
+}
+
+/// Sums fields 16 and 17 of the stat line.
+fn children_ticks_of(stat: &str) -> Option<u64> {
+    let (_, behind_name) = stat.rsplit_once(") ")?;
+    behind_name.split(' ').skip(13).take(2).map(|field| field.parse::<u64>().ok()).sum()
+}
+
+/// Returns the bytes that these processes have read from files, whether the disk or the page cache had them. This is
+/// `rchar` of proc_pid_io(5). It also counts `read` on pipes and sockets, but not `recv`, which the nodes use.
+pub fn bytes_read(ids: &[u32]) -> io::Result<u64> {
+    ids.iter().map(|id| parse(*id, "io", |text| counter_in(text, "rchar: "))).sum()
+}
+
+/// Returns the bytes that these processes have written to files: `wchar`. It also counts `writev` on sockets, with
+/// which the nodes send large HTTP responses.
+pub fn bytes_written(ids: &[u32]) -> io::Result<u64> {
+    ids.iter().map(|id| parse(*id, "io", |text| counter_in(text, "wchar: "))).sum()
+}
+
+/// Returns the bytes of the page cache that these processes have made dirty: `write_bytes`. The kernel counts whole
+/// folios, so this can be many times what the disk receives.
+pub fn bytes_dirtied(ids: &[u32]) -> io::Result<u64> {
+    ids.iter().map(|id| parse(*id, "io", |text| counter_in(text, "write_bytes: "))).sum()
+}
+
+fn counter_in(counters: &str, label: &str) -> Option<u64> {
+    counters.lines().find_map(|line| line.strip_prefix(label))?.parse().ok()
+}
+
 /// Returns the total resident memory of these processes, in bytes. Shared pages, such as the binary's, count once.
 pub fn resident_bytes(ids: &[u32]) -> io::Result<u64> {
     ids.iter().map(|id| parse(*id, "smaps_rollup", proportional_in)).sum()
@@ -72,8 +106,16 @@ mod tests {
     fn user_and_system_time_are_summed_for_any_program_name() {
         let stat = "17 (a ) b) S 1 17 17 0 -1 4194304 90 91 92 93 250 31 94 95 20 0 1 0 100 1000 10\n";
         assert_eq!(ticks_of(stat), Some(281));
+        assert_eq!(children_ticks_of(stat), Some(189));
         assert_eq!(ticks_of("17 (a) S 1 2 3"), None);
         assert_eq!(ticks_of(""), None);
+    }
+
+    #[test]
+    fn an_io_counter_is_found_by_its_whole_name() {
+        let counters = "rchar: 6976\ncancelled_write_bytes: 1\nwrite_bytes: 4096\n";
+        assert_eq!(counter_in(counters, "write_bytes: "), Some(4096));
+        assert_eq!(counter_in(counters, "wchar: "), None);
     }
 
     #[test]
