@@ -57,6 +57,12 @@ pub(crate) struct Options {
     /// Cluster sizes of the part `growth`, separated by commas
     #[arg(long, value_delimiter = ',', default_values_t = [10, 30, 100], value_parser = clap::value_parser!(u16).range(4..=1_000))]
     nodes: Vec<u16>,
+    /// Measure only the rows of the part `features` whose names contain one of these texts, in any case
+    #[arg(long, value_delimiter = ',', value_name = "TEXT", conflicts_with = "publish")]
+    only: Vec<String>,
+    /// Seed of the inputs of the part `features` [default: random, and printed]
+    #[arg(long, conflicts_with = "publish")]
+    seed: Option<u64>,
     /// Profile the nodes with `perf`, which slows them down, and print the hot functions of each measurement [needs a
     /// binary built with the profile `profiling` and frame pointers]
     #[arg(long)]
@@ -92,6 +98,8 @@ enum Part {
     Sizes,
     /// Growth from 3 nodes to each size of `--nodes`, idle CPU time and memory, and crash detection; takes minutes
     Growth,
+    /// Cost per unit of every feature through each interface, at a usual size and at ten times that; takes minutes
+    Features,
     /// Single-key requests compared with batches, on three nodes
     Batches,
     /// CPU time of listing ten keys among a thousand and among a million, on three nodes
@@ -136,7 +144,7 @@ pub(crate) fn run(
     let data = workspace.target().join(format!("bench-{}", std::process::id()));
     let before = usage::load_average()?;
     let mut run = Run::new(binary, bare, data, options, &interrupted);
-    let mut measure = |run: &mut Run<'_>, part| measure(run, progress, part, &other_client, &options.nodes);
+    let mut measure = |run: &mut Run<'_>, part| measure(run, progress, part, &other_client, options);
     let measured = match options.publish {
         true => publish::run(workspace.root(), options, &mut run, measure),
         false => options.parts.iter().try_for_each(|part| measure(&mut run, *part)),
@@ -148,11 +156,20 @@ pub(crate) fn run(
     }
     run.remarks.iter().for_each(|remark| println!("{remark}"));
     let (after, cores) = (usage::load_average()?, std::thread::available_parallelism()?);
-    println!("{} each; {cores} CPUs, load average {before} before and {after} after", options.length);
+    if options.parts != [Part::Features] {
+        print!("{} each; ", options.length);
+    }
+    println!("{cores} CPUs, load average {before} before and {after} after");
     measured
 }
 
-fn measure(run: &mut Run<'_>, progress: &mut Progress, part: Part, other_client: &Path, nodes: &[u16]) -> Result<()> {
+fn measure(
+    run: &mut Run<'_>,
+    progress: &mut Progress,
+    part: Part,
+    other_client: &Path,
+    options: &Options,
+) -> Result<()> {
     match part {
         Part::Speed => run.speed(progress),
         Part::Installed => run.installed(progress),
@@ -166,7 +183,8 @@ fn measure(run: &mut Run<'_>, progress: &mut Progress, part: Part, other_client:
         Part::Memory => run.memory(progress),
         Part::History => run.history(progress),
         Part::Sizes => run.sizes(progress),
-        Part::Growth => run.growth(progress, nodes),
+        Part::Growth => run.growth(progress, &options.nodes),
+        Part::Features => run.features(progress, &options.only, options.seed),
         Part::Listing => run.listing(progress),
         Part::Batches => run.batches(progress),
         Part::Values => run.values(progress),
@@ -200,6 +218,8 @@ pub(crate) fn train_pgo(workspace: &Workspace, progress: &mut Progress, binary: 
         bare: None,
         parts: Vec::new(),
         nodes: Vec::new(),
+        only: Vec::new(),
+        seed: None,
         profile: false,
     };
     // No handler is needed: Ctrl-C terminates this process, and the nodes with it.

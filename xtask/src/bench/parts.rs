@@ -5,6 +5,7 @@ mod catch_up;
 mod counters;
 mod engines;
 mod expiry;
+mod features;
 mod growth;
 mod health;
 mod installed;

@@ -103,7 +103,7 @@ fn get(node: SocketAddr, path: &str) -> Value {
     http::get_json(node, path, REQUEST_TIMEOUT).unwrap_or_default()
 }
 
-fn has_settled(node: SocketAddr, size: u16) -> bool {
+pub(super) fn has_settled(node: SocketAddr, size: u16) -> bool {
     let layout = get(node, "/api/v1/layout");
     let count = |field: &str| layout[field].as_array().map_or(0, Vec::len);
     count("owners") == usize::from(size) && count("active_versions") == 1 && is_ready(&node)
