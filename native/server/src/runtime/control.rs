@@ -44,6 +44,8 @@ pub(super) struct ControlMachine {
     introductions: HashMap<Token, oneshot::Sender<Result<(), JoinError>>>,
     layout_requests: HashMap<Token, oneshot::Sender<Result<LayoutId, ChangeError>>>,
     layout_changes: HashMap<Token, oneshot::Sender<Result<LayoutId, PlanError>>>,
+    /// The outcomes of those, until the shards have been sent the layout.
+    layout_results: Vec<(Token, Result<LayoutId, ChangeError>)>,
     fired: HashMap<Token, oneshot::Sender<Result<EventTimestamp, BroadcastSendError>>>,
     starting_queries: HashMap<Token, oneshot::Sender<Result<QueryResult, BroadcastSendError>>>,
     /// The callers waiting for the responses to a query.
@@ -90,6 +92,7 @@ impl ControlMachine {
             introductions,
             layout_requests,
             layout_changes,
+            layout_results: Vec::new(),
             fired,
             starting_queries,
             queries,
@@ -127,7 +130,7 @@ impl ControlMachine {
     }
 
     fn step(&mut self, now: Time, input: Input) -> Due {
-        let (mut due, mut layout_results) = (Due::default(), Vec::new());
+        let mut due = Due::default();
         for output in self.node.step(now, input) {
             match output {
                 Output::Send { to, envelope } => self.outbox.add(to, &envelope),
@@ -142,7 +145,7 @@ impl ControlMachine {
                 }
                 Output::Shards(event) => self.announcements.add(&event),
                 Output::Introduced { token, result } => respond(self.introductions.remove(&token), result),
-                Output::LayoutChanged { token, result } => layout_results.push((token, result)),
+                Output::LayoutChanged { token, result } => self.layout_results.push((token, result)),
                 Output::Fired { token, result } => respond(self.fired.remove(&token), result),
                 Output::QuerySent { token, result } => match (self.starting_queries.remove(&token), result) {
                     (Some(waiting), Ok(id)) => {
@@ -170,13 +173,15 @@ impl ControlMachine {
                 }
             }
         }
-        for (token, result) in layout_results {
-            self.respond_to_layout_request(token, result);
-        }
         self.share_cluster();
-        let sooner = match self.announcements.deliver() {
-            true => self.first_start.update(now, &self.node),
-            false => Some(now + RETRY_INTERVAL),
+        let sooner = if self.announcements.deliver() {
+            // Only now, so that the caller's next request finds the new layout in the shards.
+            for (token, result) in std::mem::take(&mut self.layout_results) {
+                self.respond_to_layout_request(token, result);
+            }
+            self.first_start.update(now, &self.node)
+        } else {
+            Some(now + RETRY_INTERVAL)
         };
         due.wake = due.wake.into_iter().chain(sooner).min();
         due

@@ -7,6 +7,7 @@ use flate2::Compression;
 use flate2::write::GzEncoder;
 use serde_json::json;
 
+use crate::eventual::changes::retain;
 use crate::redis::client::{Value, encode};
 use crate::redis::{eventual, open_ports};
 use crate::support::{Cluster, Node};
@@ -108,7 +109,7 @@ fn cases(cursor: &str) -> Vec<(&'static str, usize, Load)> {
 fn no_request_for_eventual_keys_takes_a_node_beyond_its_memory() {
     let cluster = Cluster::start_with(1, &FLAGS, open_ports);
     let node = &cluster.nodes[0];
-    node.cli(&["layout", "apply", "--feed-retention", "1h", "--yes"]).expect("enables the feed");
+    retain(&cluster, "1h");
     let cursor = node.get("/api/v1/changes?since=now").json()["cursor"].take();
     let large = numbered(&format!("SET large# {},", "v".repeat(MIB)), 8);
     let hashes = numbered(&format!("HSET hash# f {},", "v".repeat(60_000)), 16);
