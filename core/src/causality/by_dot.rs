@@ -117,7 +117,16 @@ impl<V: Clone> ByDot<V> {
     pub(super) fn insert(&mut self, dot: Dot, value: V) {
         match self.find(dot) {
             Ok(index) => self.entries_mut()[index].1 = value,
-            Err(index) => self.entries_mut().insert(index, (dot, value)),
+            Err(index) if let Some(own) = self.0.as_mut().and_then(Arc::get_mut) => own.insert(index, (dot, value)),
+            Err(index) => {
+                // A clone would be copied again as it grows.
+                let (before, after) = self.as_slice().split_at(index);
+                let mut entries = Vec::with_capacity(self.len() + 1);
+                entries.extend_from_slice(before);
+                entries.push((dot, value));
+                entries.extend_from_slice(after);
+                *self = Self::of_sorted(entries);
+            }
         }
     }
 

@@ -144,7 +144,8 @@ impl SiblingSet {
                 entries.push((name, version.stamp, part));
             }
         }
-        entries.sort_unstable_by_key(|&(name, timestamp, part)| (name, Reverse((timestamp, part))));
+        // One change writes its names in order, and the stable sort merges such runs.
+        entries.sort_by_key(|&(name, timestamp, part)| (name, Reverse((timestamp, part))));
         entries.dedup_by_key(|(name, ..)| *name);
         let (open, close) = if kind == CrdtType::Set { ('[', ']') } else { ('{', '}') };
         let mut json = String::from(open);

@@ -553,8 +553,12 @@ impl SiblingSet {
     }
 
     pub(super) fn assert_consistent(&self) {
+        // Both are sorted, so one pass finds the range of each dot.
+        let mut ranges = self.known.iter().peekable();
         for dot in self.live.keys() {
-            assert!(self.known.covers(dot), "{dot:?} is live and not known");
+            while ranges.next_if(|range| (range.actor, range.upto) < (dot.actor, dot.counter)).is_some() {}
+            let is_known = ranges.peek().is_some_and(|range| range.actor == dot.actor && range.after < dot.counter);
+            assert!(is_known, "{dot:?} is live and not known");
         }
         for dot in self.past.keys() {
             assert!(self.known.covers(dot) && !self.live.contains_key(dot), "{dot:?} is remembered and not superseded");

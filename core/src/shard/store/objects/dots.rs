@@ -130,12 +130,13 @@ impl<S: Storage> Context<S> {
             known.to_mut().merge(proposed);
         }
         // A peer that got the watermark first may have closed gaps below the seal. Only a version proves a loss there.
-        let lacks_version = set.live().any(|(dot, _)| dot.actor == actor && !known.covers(dot));
+        let lacks_dots = !known.descends_for(actor, set.context());
+        let lacks_version = lacks_dots && set.live().any(|(dot, _)| dot.actor == actor && !known.covers(dot));
         let watermark = self.gc.marks.get(slice).map_or(0, |marks| marks.watermark.get(actor));
         let ignored = if lacks_version { watermark } else { sealed };
         issuer.observe(&known, set.context(), ignored.max(self.dots.incomplete.get(key).copied().unwrap_or(0)));
         // A store that has handed the key off has dropped its later dots too, and may not have pulled them again.
-        if !known.descends_for(actor, set.context()) && !self.has_seen_all(Position::of(key)) {
+        if lacks_dots && !self.has_seen_all(Position::of(key)) {
             self.note_incomplete(key.clone());
         }
     }

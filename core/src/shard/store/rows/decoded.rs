@@ -29,15 +29,22 @@ impl Decoded {
         if !is_large_crdt || bytes > limits::DECODED_BYTES_MAX {
             return;
         }
-        if let Some((row, set)) = self.sets.remove(key) {
-            self.bytes -= memory_of(&row, &set);
-        }
-        if self.bytes + bytes > limits::DECODED_BYTES_MAX {
-            *self = Self::default();
+        self.remove(key);
+        while self.bytes + bytes > limits::DECODED_BYTES_MAX {
+            // Its neighbour is as good as a random choice, and needs no record of use.
+            let mut others = self.sets.range(key.clone()..).chain(&self.sets);
+            let (neighbour, _) = others.next().expect("the bytes belong to entries");
+            self.remove(&neighbour.clone());
         }
         self.bytes += bytes;
         // A copy, because the row may be part of a larger buffer.
         self.sets.insert(key.clone(), (Bytes::copy_from_slice(row), set.clone()));
+    }
+
+    fn remove(&mut self, key: &Key) {
+        if let Some((row, set)) = self.sets.remove(key) {
+            self.bytes -= memory_of(&row, &set);
+        }
     }
 }
 
