@@ -37,6 +37,8 @@ impl ClusterVersion {
     pub(crate) const LARGE_PROGRAMS: Self = Self(19);
     /// The strong keys have a catalog of the Redis keys.
     pub(crate) const CATALOG: Self = Self(19);
+    /// A sorted listing and the feed name the keys that they read.
+    pub(crate) const LOOKUPS: Self = Self(19);
     /// The highest version that this release supports.
     pub const NEWEST: Self = Self::KEPT_WRITES;
 

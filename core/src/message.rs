@@ -484,7 +484,9 @@ impl Message {
                 ShardMessage::Collection(_) => MessageKind::Collection,
                 ShardMessage::Exchange(AntiEntropyMessage::Request { .. }) => MessageKind::Exchange,
                 ShardMessage::Exchange(AntiEntropyMessage::Response { .. }) => MessageKind::ExchangeResponse,
-                ShardMessage::List(ListMessage::Request { .. } | ListMessage::Scan { .. })
+                ShardMessage::List(
+                    ListMessage::Request { .. } | ListMessage::Lookup { .. } | ListMessage::Scan { .. },
+                )
                 | ShardMessage::Feed(FeedMessage::Query { .. }) => MessageKind::Read,
                 ShardMessage::List(ListMessage::Response { .. } | ListMessage::Scanned { .. })
                 | ShardMessage::Feed(FeedMessage::Page { .. }) => MessageKind::ReadResponse,

@@ -150,8 +150,8 @@ impl FeedWalk {
         match (request, &mut self.reads, result) {
             (WalkRequest::Log(log), _, Ok(WalkPage::Log(page))) => self.logs.take(&log.node, log.slice, Some(page)),
             (WalkRequest::Log(log), ..) => self.logs.take(&log.node, log.slice, None),
-            (WalkRequest::Keys(_, Scope::Positions(positions, _)), Some(reads), Ok(WalkPage::Keys(page))) => {
-                reads.take(&self.routing.secret, positions, page);
+            (WalkRequest::Keys(_, Scope::Keys(keys, _)), Some(reads), Ok(WalkPage::Keys(page))) => {
+                reads.take(&self.routing.secret, keys, page);
             }
             (.., Err(error)) => _ = self.error.get_or_insert(error),
             _ => {}

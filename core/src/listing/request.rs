@@ -19,9 +19,9 @@ use crate::limits;
 pub enum Scope {
     /// Everything from the request's position on.
     Ring,
-    /// These positions, which are sorted and distinct. The quorum must include those of the nodes that own them, unless
-    /// they reject the read.
-    Positions(Vec<Position>, Arc<[NodeId]>),
+    /// These keys, which are in ring order. The quorum must include those of the nodes that own them, unless they reject
+    /// the read.
+    Keys(Vec<Key>, Arc<[NodeId]>),
     /// A run of the key index, from the start of this range.
     Index(KeyRange),
 }
@@ -50,7 +50,7 @@ pub struct LogRequest {
 /// The response to a [`WalkRequest`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum WalkPage {
-    /// The keys of [`Scope::Ring`] or [`Scope::Positions`].
+    /// The keys of [`Scope::Ring`] or [`Scope::Keys`].
     Keys(ListPage),
     /// The keys of [`Scope::Index`].
     Index(IndexRun),
@@ -84,25 +84,25 @@ impl WalkRequest {
         }
     }
 
-    /// Returns at most `pages_max` requests that read positions, preferably the first ones.
-    pub(crate) fn of_positions(
+    /// Returns at most `pages_max` requests that read keys, preferably the first ones.
+    pub(crate) fn of_keys<'a>(
         template: &ListRequest,
-        positions: impl Iterator<Item = Position>,
+        keys: impl Iterator<Item = &'a Key>,
         pages_max: usize,
         required: &Arc<[NodeId]>,
     ) -> Vec<Self> {
-        let mut by_slice: BTreeMap<Slice, Vec<Position>> = BTreeMap::new();
-        for at in positions {
-            if by_slice.len() < pages_max || by_slice.contains_key(&at.slice()) {
-                by_slice.entry(at.slice()).or_default().push(at);
+        let mut by_slice: BTreeMap<Slice, Vec<Key>> = BTreeMap::new();
+        for key in keys {
+            let slice = Position::of(key).slice();
+            if by_slice.len() < pages_max || by_slice.contains_key(&slice) {
+                by_slice.entry(slice).or_default().push(key.clone());
             }
         }
-        let read = |(slice, mut positions): (Slice, Vec<Position>)| {
-            positions.truncate(limits::LIST_PARTS_MAX);
-            positions.sort_unstable();
-            positions.dedup();
+        let read = |(slice, mut keys): (Slice, Vec<Key>)| {
+            keys.truncate(limits::LIST_PARTS_MAX);
+            keys.sort_by_key(Position::of);
             let page = ListRequest { from: slice.first(), prefix: Default::default(), ..template.clone() };
-            Self::Keys(page, Scope::Positions(positions, required.clone()))
+            Self::Keys(page, Scope::Keys(keys, required.clone()))
         };
         by_slice.into_iter().map(read).collect()
     }
@@ -140,9 +140,9 @@ impl ReadBudget {
         (limits::LIST_BYTES_MAX.saturating_sub(self.bytes) / size.max(1)).max(1) as usize
     }
 
-    /// Counts a page, and returns those of the requested positions that it covers.
-    pub(crate) fn spend<'a>(&mut self, positions: &'a [Position], page: &ListPage) -> &'a [Position] {
-        let read = &positions[..positions.partition_point(|at| *at <= page.upto)];
+    /// Counts a page, and returns those of the requested keys that it covers.
+    pub(crate) fn spend<'a>(&mut self, keys: &'a [Key], page: &ListPage) -> &'a [Key] {
+        let read = &keys[..keys.partition_point(|key| Position::of(key) <= page.upto)];
         self.rows += u32::try_from(read.len()).expect("a page has few parts");
         self.bytes = self.bytes.saturating_add(page.bytes);
         read

@@ -2,7 +2,7 @@
 //!
 //! 1. A quorum of the owners of each slice scans a short *run* of its key index. The runs are merged into candidates.
 //!    **Only those before the end of every unfinished run are complete**: beyond it, a slice may have more keys.
-//! 2. The next candidates are read like a page in ring order, at their positions only. That decides which of them
+//! 2. The next candidates are looked up by a quorum, like a page in ring order. That decides which of them
 //!    have a value.
 //!
 //! Runs overshoot the response, so they hold only keys: no value is read for a key that is far from its turn.
@@ -13,7 +13,7 @@ use alloc::vec::Vec;
 
 use super::request::{IndexRun, ReadBudget, Scope, WalkPage, WalkRequest};
 use super::{Detail, KeyRange, ListPage, ListRequest, ListedKey};
-use crate::hash::{Position, SLICES, Slice};
+use crate::hash::{SLICES, Slice};
 use crate::id::Key;
 use crate::limits;
 use crate::time::Time;
@@ -21,7 +21,7 @@ use crate::time::Time;
 /// A key that some owner has an object for.
 #[derive(Clone, Debug)]
 enum Candidate {
-    Unread(Position),
+    Unread,
     /// It is deleted or expired.
     Absent,
     Found(ListedKey),
@@ -98,8 +98,8 @@ impl SortedWalk {
     fn reads(&self) -> Vec<WalkRequest> {
         let (is_complete, count) = (Self::is_complete(&self.runs), self.wanted().min(self.budget.affordable()));
         let next = self.candidates.iter().take_while(|(key, _)| is_complete(key)).take(count);
-        let unread = next.filter_map(|(_, state)| if let Candidate::Unread(at) = state { Some(*at) } else { None });
-        WalkRequest::of_positions(&self.request, unread, self.pages_max, &Arc::default())
+        let unread = next.filter(|(_, state)| matches!(state, Candidate::Unread)).map(|(key, _)| key);
+        WalkRequest::of_keys(&self.request, unread, self.pages_max, &Arc::default())
     }
 
     /// Returns the requests that continue the runs which end too early for the response.
@@ -121,21 +121,19 @@ impl SortedWalk {
             (WalkRequest::Keys(_, Scope::Index(range)), WalkPage::Index(run)) => {
                 self.take_run(request.slice(), range, run);
             }
-            (WalkRequest::Keys(_, Scope::Positions(positions, _)), WalkPage::Keys(page)) => {
-                self.take_objects(positions, page);
-            }
+            (WalkRequest::Keys(_, Scope::Keys(keys, _)), WalkPage::Keys(page)) => self.take_objects(keys, page),
             _ => {}
         }
         let is_complete = Self::is_complete(&self.runs);
         while self.found.len() < self.keys_max
             && let Some(first) = self.candidates.first_entry()
             && is_complete(first.key())
-            && !matches!(first.get(), Candidate::Unread(_))
+            && !matches!(first.get(), Candidate::Unread)
         {
             let (key, state) = first.remove_entry();
             match state {
                 Candidate::Found(found) => self.found.push(found),
-                Candidate::Absent | Candidate::Unread(_) => self.absent += 1,
+                Candidate::Absent | Candidate::Unread => self.absent += 1,
             }
             self.after = Some(key);
         }
@@ -148,16 +146,15 @@ impl SortedWalk {
             None => self.runs.remove(&slice),
         };
         for key in run.keys {
-            let at = Position::of(&key);
-            self.candidates.insert(key, Candidate::Unread(at));
+            self.candidates.insert(key, Candidate::Unread);
         }
     }
 
-    fn take_objects(&mut self, positions: &[Position], page: ListPage) {
-        let read = self.budget.spend(positions, &page);
+    fn take_objects(&mut self, keys: &[Key], page: ListPage) {
+        let read = self.budget.spend(keys, &page);
         let mut found: BTreeMap<Key, ListedKey> = page.found.into_iter().map(|one| (one.key.clone(), one)).collect();
-        for (key, state) in &mut self.candidates {
-            if matches!(state, Candidate::Unread(at) if read.binary_search(at).is_ok()) {
+        for key in read {
+            if let Some(state @ Candidate::Unread) = self.candidates.get_mut(key) {
                 *state = found.remove(key).map_or(Candidate::Absent, Candidate::Found);
             }
         }

@@ -58,6 +58,21 @@ pub enum ListMessage {
         /// The run, or `None` if the owner has not indexed the slice yet.
         result: Result<Option<IndexRun>, Rejection>,
     },
+    /// A [`Self::Request`] for known keys, which the owner can look up instead of scanning the parts.
+    Lookup {
+        /// The request id, echoed in the [`Self::Response`].
+        request: RequestId,
+        /// The sender's layout.
+        layout: LayoutId,
+        /// The layout version under whose owners the sender reads.
+        under: u64,
+        /// The filter and limits.
+        wanted: ListFilter,
+        /// The parts, in ring order. The receiver owns them.
+        parts: Vec<ListPart>,
+        /// The keys to read in those parts, in ring order.
+        keys: Vec<Key>,
+    },
 }
 
 /// The filter and limits of a list request.
@@ -131,14 +146,11 @@ impl ListMessage {
             Self::Scanned { result: Ok(Some(run)), .. } => {
                 run.keys.iter().all(|key| Position::of(key).slice() == slice)
             }
-            Self::Request { parts, wanted, .. } => {
-                let is_inside = |part: &ListPart| {
-                    part.first <= part.last && [part.first, part.last].iter().all(|at| at.slice() == slice)
-                };
-                (1..=limits::LIST_PARTS_MAX).contains(&parts.len())
-                    && wanted.prefix.len() <= limits::KEY_BYTES_MAX
-                    && parts.iter().all(is_inside)
-                    && parts.is_sorted_by(|one, next| one.last < next.first)
+            Self::Request { parts, wanted, .. } => is_valid_request(slice, wanted, parts),
+            Self::Lookup { parts, wanted, keys, .. } => {
+                is_valid_request(slice, wanted, parts)
+                    && keys.len() <= limits::LIST_PARTS_MAX
+                    && keys.is_sorted_by_key(Position::of)
             }
             Self::Response { result: Ok(response), .. } => {
                 let is_inside = |listed: &Listed| match listed {
@@ -154,4 +166,13 @@ impl ListMessage {
         };
         if is_good { Ok(()) } else { Err(String::from("a key listing with invalid parts or objects")) }
     }
+}
+
+fn is_valid_request(slice: Slice, wanted: &ListFilter, parts: &[ListPart]) -> bool {
+    let is_inside =
+        |part: &ListPart| part.first <= part.last && [part.first, part.last].iter().all(|at| at.slice() == slice);
+    (1..=limits::LIST_PARTS_MAX).contains(&parts.len())
+        && wanted.prefix.len() <= limits::KEY_BYTES_MAX
+        && parts.iter().all(is_inside)
+        && parts.is_sorted_by(|one, next| one.last < next.first)
 }

@@ -196,7 +196,7 @@ impl<S: Storage> Shard<S> {
     fn serve_once_loaded(&mut self, from: &NodeId, slice: Slice, message: ShardMessage) {
         let is_page_query = matches!(
             message,
-            ShardMessage::List(ListMessage::Request { .. } | ListMessage::Scan { .. })
+            ShardMessage::List(ListMessage::Request { .. } | ListMessage::Lookup { .. } | ListMessage::Scan { .. })
                 | ShardMessage::Feed(FeedMessage::Query { .. })
         );
         if is_page_query || self.pages.precedes(from, slice, &message) {

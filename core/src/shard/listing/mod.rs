@@ -7,7 +7,7 @@
 //! A page is a quorum read: the same fences apply, only synced owners respond, and every live owner is queried. So a
 //! key that exists throughout appears on the page, no matter how far each owner has scanned.
 //!
-//! A sorted listing uses two more kinds of page: a run of the key index, and the objects at given positions.
+//! A sorted listing uses two more kinds of page: a run of the key index, and the objects of given keys.
 
 mod index_scan;
 mod owner;
@@ -20,7 +20,7 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use core::time::Duration;
 
-use self::owner::{QueryHeader, serve, serve_scan};
+use self::owner::{QueryHeader, serve, serve_scan, within};
 pub(super) use self::owner::{prefetch, scans_ring};
 use self::page::{Object, Part, Verdict, evaluate};
 use super::clocks;
@@ -28,6 +28,7 @@ use super::interface::Output;
 use super::replica::RequestHeader;
 use super::store::Context;
 use crate::causality::SiblingSet;
+use crate::cluster_version::ClusterVersion;
 use crate::hash::{Position, SLICES, Slice};
 use crate::id::{Key, NodeId, RequestId, Token};
 use crate::limits;
@@ -164,7 +165,11 @@ impl Listings {
         match message {
             ListMessage::Request { request, layout, under, wanted, parts } => {
                 let header = RequestHeader { from, request, layout };
-                serve(context, QueryHeader { header, slice, under }, &wanted, &parts);
+                serve(context, QueryHeader { header, slice, under }, &wanted, &parts, None);
+            }
+            ListMessage::Lookup { request, layout, under, wanted, parts, keys } => {
+                let header = RequestHeader { from, request, layout };
+                serve(context, QueryHeader { header, slice, under }, &wanted, &parts, Some(keys));
             }
             ListMessage::Scan { request, layout, under, range, rows_max } => {
                 let header = RequestHeader { from, request, layout };
@@ -337,7 +342,14 @@ impl Listing {
             values: self.request.detail == Detail::Values,
             rows_max: self.request.rows_max,
         };
-        let message = ListMessage::Request { request: query.name, layout, under, wanted, parts };
+        let request = query.name;
+        let message = match &self.scope {
+            Scope::Keys(keys, _) if routing.rings.layout().cluster_version() >= ClusterVersion::LOOKUPS => {
+                let keys = parts.iter().flat_map(|part| within(keys, part.range())).cloned().collect();
+                ListMessage::Lookup { request, layout, under, wanted, parts, keys }
+            }
+            _ => ListMessage::Request { request, layout, under, wanted, parts },
+        };
         context.send(query.node.clone(), slice, ShardMessage::List(message));
     }
 

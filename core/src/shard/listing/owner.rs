@@ -22,6 +22,10 @@ pub(in crate::shard) fn scans_ring(message: &ListMessage) -> bool {
     matches!(message, ListMessage::Request { parts, .. } if parts.iter().any(|part| part.first < part.last))
 }
 
+fn row_limit(wanted: &ListFilter) -> u32 {
+    wanted.rows_max.clamp(1, limits::STEP_ROWS_MAX)
+}
+
 fn run_limit(rows_max: u32) -> PageLimit {
     PageLimit { rows: rows_max.clamp(1, limits::INDEX_RUN_ROWS_MAX), bytes: limits::INDEX_RUN_BYTES_MAX }
 }
@@ -38,7 +42,7 @@ fn narrow_keys<S: Storage>(context: &Context<S>, slice: Slice, prefix: &str) -> 
 }
 
 /// Returns the keys in a range, of keys in ring order.
-fn within(keys: &[Key], range: PositionRange) -> &[Key] {
+pub(super) fn within(keys: &[Key], range: PositionRange) -> &[Key] {
     let keys = &keys[keys.partition_point(|key| Position::of(key) < range.first)..];
     &keys[..keys.partition_point(|key| Position::of(key) <= range.last)]
 }
@@ -47,13 +51,14 @@ fn within(keys: &[Key], range: PositionRange) -> &[Key] {
 pub(in crate::shard) fn prefetch<S: Storage>(context: &Context<S>, slice: Slice, message: &ListMessage) {
     match message {
         ListMessage::Request { wanted, parts, .. } => prefetch_parts(context, slice, wanted, parts),
+        ListMessage::Lookup { wanted, keys, .. } => context.prefetch_page_of(keys.iter(), row_limit(wanted)),
         ListMessage::Scan { range, rows_max, .. } => drop(context.peek_index(slice, range, run_limit(*rows_max))),
         ListMessage::Response { .. } | ListMessage::Scanned { .. } => {}
     }
 }
 
 fn prefetch_parts<S: Storage>(context: &Context<S>, slice: Slice, wanted: &ListFilter, parts: &[ListPart]) {
-    let rows = wanted.rows_max.clamp(1, limits::STEP_ROWS_MAX);
+    let rows = row_limit(wanted);
     if let Some(keys) = narrow_keys(context, slice, &wanted.prefix) {
         return context.prefetch_page_of(parts.iter().flat_map(|part| within(&keys, part.range())), rows);
     }
@@ -74,15 +79,16 @@ pub(super) struct QueryHeader<'a> {
     pub(super) under: u64,
 }
 
-/// Responds to a query for objects once everything in the response is durable.
+/// Responds to a query for objects once everything in the response is durable. If it names `keys`, only those are read.
 pub(super) fn serve<S: Storage>(
     context: &mut Context<S>,
     query: QueryHeader<'_>,
     wanted: &ListFilter,
     parts: &[ListPart],
+    keys: Option<Vec<Key>>,
 ) {
     let (Some(first), Some(last)) = (parts.first(), parts.last()) else { return };
-    let result = check_readable(context, query).and_then(|()| read_parts(context, query.slice, wanted, parts));
+    let result = check_readable(context, query).and_then(|()| read_parts(context, query.slice, wanted, parts, keys));
     let response = ShardMessage::List(ListMessage::Response { request: query.header.request, result });
     let range = PositionRange { first: first.first, last: last.last };
     context.send_range_once_durable(query.header.from.clone(), range, response);
@@ -116,9 +122,10 @@ fn read_parts<S: Storage>(
     slice: Slice,
     wanted: &ListFilter,
     requested: &[ListPart],
+    keys: Option<Vec<Key>>,
 ) -> Result<ListResponse, Rejection> {
-    let narrow = narrow_keys(context, slice, &wanted.prefix);
-    let rows_left = wanted.rows_max.clamp(1, limits::STEP_ROWS_MAX);
+    let narrow = keys.or_else(|| narrow_keys(context, slice, &wanted.prefix));
+    let rows_left = row_limit(wanted);
     let mut reader = Reader { slice, wanted, narrow: narrow.as_deref(), rows_left, rows: 0, bytes: 0 };
     let mut parts = Vec::new();
     for part in requested {
@@ -144,8 +151,8 @@ fn read_parts<S: Storage>(
 struct Reader<'a> {
     slice: Slice,
     wanted: &'a ListFilter,
-    /// The result of [`narrow_keys`]. Only these are read and summed then. A sum still matches only that of the same
-    /// objects, however the other owner has chosen them.
+    /// The keys of a lookup, or the result of [`narrow_keys`]. Only these are read and summed then. A sum still matches
+    /// only that of the same objects, however the other owner has chosen them.
     narrow: Option<&'a [Key]>,
     rows_left: u32,
     rows: u32,

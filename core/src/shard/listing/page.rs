@@ -51,7 +51,9 @@ impl Part {
         match scope {
             Scope::Ring => Self::split(rings, from, limits::LIST_PARTS_MAX),
             Scope::Index(_) => Self::split(rings, from, usize::MAX),
-            Scope::Positions(positions, required) => {
+            Scope::Keys(keys, required) => {
+                let mut positions: Vec<Position> = keys.iter().map(Position::of).collect();
+                positions.dedup();
                 let part = |&at| {
                     let owners = rings.reading(from.slice()).ring.preference_list(at).primaries().to_vec();
                     let required = owners.iter().filter(|owner| required.contains(owner)).cloned().collect();

@@ -3,6 +3,7 @@
 use super::*;
 use crate::limits;
 use crate::listing::{KeyRange, ListRequest, SortedWalk};
+use crate::message::ListMessage;
 use crate::salvage::Recovery;
 use crate::shard::misindexed_key;
 
@@ -152,4 +153,14 @@ fn a_corrupt_index_is_built_again_while_the_other_owners_serve() {
     cluster.wait_indexed("a");
     cluster.down(&["b"]);
     assert_eq!(cluster.sorted(&KeyRange::default(), 1_000), Ok((keys, None)));
+}
+
+#[test]
+fn a_sorted_listing_looks_its_keys_up_instead_of_scanning_for_them() {
+    let mut cluster = Cluster::new(&THREE);
+    let keys = named("key-", 300);
+    cluster.put_all(&keys);
+    assert_eq!(cluster.sorted(&KeyRange::with_prefix("key-"), 1_000), Ok((keys, None)));
+    let is_scan = |message: &ShardMessage| matches!(message, ShardMessage::List(ListMessage::Request { .. }));
+    assert_eq!(cluster.count_sent(is_scan), 0);
 }

@@ -148,7 +148,11 @@ fn as_request(message: &Message) -> Option<(&'static str, Response)> {
             ShardMessage::Write { request, .. } | ShardMessage::Propose { request, .. } => ("write", request),
             ShardMessage::Hint { request, .. } => ("hint", request),
             ShardMessage::Forward { request, .. } => ("forward", request),
-            ShardMessage::List(ListMessage::Request { request, .. } | ListMessage::Scan { request, .. })
+            ShardMessage::List(
+                ListMessage::Request { request, .. }
+                | ListMessage::Lookup { request, .. }
+                | ListMessage::Scan { request, .. },
+            )
             | ShardMessage::Feed(FeedMessage::Query { request, .. }) => ("list", request),
             _ => return None,
         },
