@@ -2,11 +2,11 @@
 
 use std::time::{Duration, SystemTime};
 
+use nix::time::ClockId;
 use prometheus::core::Collector as _;
 use prometheus::proto::MetricFamily;
 use prometheus::{Counter, Gauge};
 use rustix::process::{Resource, getrlimit};
-use rustix::time::{ClockId, clock_gettime};
 
 use crate::process::memory::resident_bytes;
 
@@ -17,7 +17,9 @@ const DESCRIPTORS: &str = if cfg!(target_os = "linux") { "/proc/self/fd" } else 
 pub(super) fn sample(started_at: SystemTime) -> Vec<MetricFamily> {
     let cpu =
         Counter::new("process_cpu_seconds_total", "User and system CPU time of the process.").expect("a good name");
-    cpu.inc_by(Duration::try_from(clock_gettime(ClockId::ProcessCPUTime)).unwrap_or_default().as_secs_f64());
+    // Not through rustix, whose search for the vDSO crashes under Valgrind.
+    let used = ClockId::CLOCK_PROCESS_CPUTIME_ID.now().map(Duration::from);
+    cpu.inc_by(used.unwrap_or_default().as_secs_f64());
     // The listing includes its own descriptor.
     let open = std::fs::read_dir(DESCRIPTORS).ok().map(|entries| entries.count().saturating_sub(1) as u64);
     let start = started_at.duration_since(SystemTime::UNIX_EPOCH).ok().map(|since| since.as_secs());
