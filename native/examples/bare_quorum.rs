@@ -20,6 +20,7 @@ use axum::routing::get;
 use axum::serve::ListenerExt as _;
 use bytes::Bytes;
 use clap::Parser;
+use quorate_server::process::allocator::Allocator;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _, BufReader};
@@ -29,7 +30,7 @@ use tokio::time::sleep;
 
 /// The same allocator as the server's, so that it does not skew the comparison.
 #[global_allocator]
-static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+static ALLOCATOR: Allocator = Allocator;
 
 /// The replication factor.
 const REPLICAS: usize = 3;

@@ -189,11 +189,10 @@ impl Store {
         Self { reads: Reads::KeysOnly, ..self.clone() }
     }
 
-    /// Loads the rows of dry runs on the current runtime's blocking threads. Returns false in memory. They call
-    /// `release_free` after a large read: other threads free its rows, which would stay resident in this one's heap.
-    pub fn enable_prefetch(&mut self, release_free: fn()) -> bool {
+    /// Loads the rows of dry runs on the current runtime's blocking threads. Returns false in memory.
+    pub fn enable_prefetch(&mut self) -> bool {
         let Some(disk) = self.disk() else { return false };
-        let prefetcher = Prefetcher::new(Arc::clone(&disk.engine), tokio::runtime::Handle::current(), release_free);
+        let prefetcher = Prefetcher::new(Arc::clone(&disk.engine), tokio::runtime::Handle::current());
         self.reads = Reads::Prefetched(Box::new(prefetcher));
         true
     }

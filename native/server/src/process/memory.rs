@@ -1,38 +1,7 @@
-//! The process's memory: its use, its limit, and returning free memory to the operating system.
+//! The process's memory: its use and its limit.
 
 #[cfg(target_os = "linux")]
 use std::path::Path;
-
-// Links the allocator's library also where another allocator is in use, as in tests.
-use mimalloc as _;
-
-// SAFETY: this is the signature in `mimalloc.h`, and the function has no preconditions.
-unsafe extern "C" {
-    safe fn mi_collect(force: bool);
-}
-
-/// Returns the memory that this thread has freed to the operating system. The allocator would hand it to the next
-/// threads that start, where it stays resident although they never use it.
-pub(crate) fn release_free() {
-    mi_collect(true);
-}
-
-/// Counts the bytes that a thread allocates for other threads to free. The allocator reuses such a block only at every
-/// hundredth slow allocation of its thread, so it would keep up to a hundred large values.
-#[derive(Default)]
-pub(crate) struct HandedOut(usize);
-
-impl HandedOut {
-    const COLLECT_AFTER_BYTES: usize = 4 * 1_024 * 1_024;
-
-    pub(crate) fn add(&mut self, bytes: usize) {
-        self.0 += bytes;
-        if self.0 >= Self::COLLECT_AFTER_BYTES {
-            self.0 = 0;
-            mi_collect(false);
-        }
-    }
-}
 
 /// Returns the bytes that the process may use: the machine's, or fewer if a container or a service manager limits it.
 pub(crate) fn limit() -> Option<usize> {

@@ -1,5 +1,6 @@
 //! The node as a process of the operating system: signals, reloading files, resource limits and scheduling.
 
+pub mod allocator;
 pub(crate) mod descriptors;
 pub mod memory;
 pub mod reload;

@@ -2,7 +2,6 @@
 //! Scripts have their own workers, so that they cannot delay commands on other keys either. Only quick batches run on
 //! the strong keys' thread, for a bounded time in each turn.
 
-use std::cell::RefCell;
 use std::mem::take;
 use std::num::NonZero;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -15,7 +14,6 @@ use tokio::sync::{mpsc, oneshot};
 
 use super::input::StrongInput;
 use super::workers::{Work, Workers};
-use crate::process::memory::HandedOut;
 
 /// The interval at which the strong keys' thread collects results while the workers have a backlog.
 pub(super) const COLLECT_INTERVAL: Duration = Duration::from_millis(1);
@@ -28,11 +26,6 @@ const EVALUATION_TIME_MAX: Duration = Duration::from_millis(50);
 const WAIT_MAX: Duration = Duration::from_secs(1);
 /// Most threads of each kind. Within this, there is one for every two cores, and at least two.
 const THREADS_MAX: usize = 8;
-
-thread_local! {
-    /// The responses that this worker has built for connections.
-    static HANDED_OUT: RefCell<HandedOut> = RefCell::default();
-}
 
 enum Job {
     /// Programs of the leader.
@@ -69,8 +62,6 @@ impl Work for Results {
                 self.on_idle();
                 if queued.elapsed() < WAIT_MAX && !reply.is_closed() {
                     let execution = task.run(&snapshot);
-                    HANDED_OUT
-                        .with_borrow_mut(|bytes| bytes.add(execution.as_ref().map_or(0, |done| done.reply.len())));
                     let _ = reply.send(execution.ok_or(task));
                 }
             }

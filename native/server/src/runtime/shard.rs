@@ -29,7 +29,6 @@ use super::wake::send_or_block;
 use crate::epoch;
 use crate::observability::spans::Recording;
 use crate::observability::trace;
-use crate::process::memory::HandedOut;
 
 /// The interval at which the shard is given the wall-clock time.
 const WALL_INTERVAL: Duration = Duration::from_secs(1);
@@ -55,7 +54,6 @@ pub(super) struct ShardMachine {
     spans: PeerSpans,
     turn: Option<TurnStart>,
     early: Early<Arrival>,
-    handed_out: HandedOut,
 }
 
 impl ShardMachine {
@@ -67,7 +65,7 @@ impl ShardMachine {
         waiters: Waiters,
         witness: EventSink,
     ) -> Self {
-        if shard.storage_mut().enable_prefetch(crate::process::memory::release_free) {
+        if shard.storage_mut().enable_prefetch() {
             shard.enable_prefetch();
         }
         let (callers, listed, log, spans, turn, early) = Default::default();
@@ -89,7 +87,6 @@ impl ShardMachine {
             spans,
             turn,
             early,
-            handed_out: HandedOut::default(),
         }
     }
 
@@ -136,9 +133,6 @@ impl ShardMachine {
                     self.outbox.add(to, &envelope);
                 }
                 Output::Reply { token, reply } => {
-                    if let Ok(success) = &*reply {
-                        self.handed_out.add(usize::try_from(success.set.value_bytes()).expect("they are in memory"));
-                    }
                     self.waiters.remove(token);
                     self.callers.record_reply(now, token, reply);
                 }

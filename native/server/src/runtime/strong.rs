@@ -24,10 +24,8 @@ use super::peer_spans::PeerSpans;
 use super::waiters::Waiters;
 use super::wake::send_or_block;
 use crate::epoch;
-use crate::memory::returned_bytes;
 use crate::observability::leaders::LeaderLog;
 use crate::observability::trace;
-use crate::process::memory::{HandedOut, release_free};
 
 pub(super) struct StrongMachine {
     strong: Strong<Store>,
@@ -38,7 +36,6 @@ pub(super) struct StrongMachine {
     next_token: u64,
     /// Replies that have not been delivered yet.
     replies: Vec<(oneshot::Sender<StrongReply>, StrongReply)>,
-    handed_out: HandedOut,
     evaluators: Arc<Evaluators>,
     /// Evaluations that have not been started yet.
     evaluations: Vec<Evaluation>,
@@ -62,7 +59,7 @@ impl StrongMachine {
         witness: EventSink,
         leaders: LeaderLog,
     ) -> Self {
-        if strong.storage_mut().enable_prefetch(release_free) {
+        if strong.storage_mut().enable_prefetch() {
             strong.enable_prefetch();
         }
         let (callers, next_token, replies, evaluations, stopping, log, corruption) = Default::default();
@@ -74,7 +71,6 @@ impl StrongMachine {
             waiters,
             next_token,
             replies,
-            handed_out: HandedOut::default(),
             evaluators,
             evaluations,
             stopping,
@@ -98,7 +94,6 @@ impl StrongMachine {
                 Output::Reply { token, reply } => {
                     self.spans.end_strong(token);
                     self.waiters.remove(token);
-                    self.handed_out.add(returned_bytes(&reply));
                     self.replies.extend(self.callers.remove(&token).map(|caller| (caller, *reply)));
                 }
                 Output::Sync { upto } => due.sync = Some(upto),

@@ -34,7 +34,7 @@ use crate::operations::OperationLog;
 use crate::page::Page;
 use crate::peer::{PeerCredentials, Secret, SecretError};
 use crate::process::reload::Reloads;
-use crate::process::{descriptors, memory};
+use crate::process::{allocator, descriptors};
 use crate::redis::{self, Port, Service, sweeper};
 use crate::runtime::restart;
 use crate::runtime::{Runtime, RuntimeError};
@@ -172,7 +172,7 @@ async fn open_store(settings: &Settings) -> Result<Store, ServeError> {
     let durability = settings.durability;
     let cache = settings.cache_size;
     // Replaying the journal takes up to 100 MiB.
-    let open = move || Store::open(&path, kind, durability, cache).inspect(|_| memory::release_free());
+    let open = move || Store::open(&path, kind, durability, cache).inspect(|_| allocator::release_free());
     let store = tokio::task::spawn_blocking(open).await.map_err(io::Error::other)??;
     if settings.storage_compression == StorageCompression::Lz4 {
         store.enable_compression();

@@ -48,10 +48,6 @@ impl Record {
     }
 
     /// Empties the record, keeping its allocation unless that is unusually large.
-    ///
-    /// A large allocation is dropped rather than shrunk. Shrinking would allocate on the sync thread, and a writer
-    /// would free that memory later. mimalloc reclaims such memory only when the allocating thread allocates again,
-    /// which the sync thread rarely does.
     pub(crate) fn clear(&mut self) {
         if self.0.capacity() > USUAL_RECORD_BYTES {
             *self = Self::default();

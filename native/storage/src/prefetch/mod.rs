@@ -62,8 +62,8 @@ fn name(job: &Job) -> Option<(Read, bool)> {
 }
 
 impl<F: Folder> Prefetcher<F> {
-    pub(super) fn new(store: Arc<Journaled<F>>, runtime: Handle, release_free: fn()) -> Self {
-        Self { pool: Pool::new(store, runtime, release_free), state: Mutex::default() }
+    pub(super) fn new(store: Arc<Journaled<F>>, runtime: Handle) -> Self {
+        Self { pool: Pool::new(store, runtime), state: Mutex::default() }
     }
 
     pub(super) fn is_loaded(&self, reads: &mut dyn FnMut()) -> bool {

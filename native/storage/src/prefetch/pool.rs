@@ -31,8 +31,6 @@ const WAIT_MAX: Duration = Duration::from_millis(1);
 const READING_BYTES_MAX: usize = 1_024 * 1_024;
 /// The time without a finished read or a new thread that counts as a stall.
 const STALL: Duration = Duration::from_millis(50);
-/// The size of a read after which its thread returns freed memory to the operating system.
-const LARGE_READ_BYTES: usize = 128 * 1_024;
 
 #[derive(Clone, PartialEq, Eq, Hash)]
 pub(super) enum Read {
@@ -152,12 +150,11 @@ pub(super) struct Pool<F: Folder> {
     pub(super) store: Arc<Journaled<F>>,
     queues: Arc<Mutex<Queues>>,
     runtime: Handle,
-    release_free: fn(),
 }
 
 impl<F: Folder> Pool<F> {
-    pub(super) fn new(store: Arc<Journaled<F>>, runtime: Handle, release_free: fn()) -> Self {
-        Self { store, queues: Arc::default(), runtime, release_free }
+    pub(super) fn new(store: Arc<Journaled<F>>, runtime: Handle) -> Self {
+        Self { store, queues: Arc::default(), runtime }
     }
 
     /// Queues jobs, and starts a thread if one is needed. It wakes the caller when it runs out of jobs.
@@ -177,8 +174,7 @@ impl<F: Folder> Pool<F> {
             queues.progressed_at = Some(now);
             drop(queues);
             let (store, queues, caller) = (Arc::clone(&self.store), Arc::clone(&self.queues), caller.clone());
-            let release_free = self.release_free;
-            self.runtime.spawn_blocking(move || work(&store, &queues, &caller, release_free));
+            self.runtime.spawn_blocking(move || work(&store, &queues, &caller));
         }
     }
 
@@ -193,13 +189,10 @@ impl<F: Folder> Pool<F> {
     }
 }
 
-fn work<F: Folder>(store: &Journaled<F>, queues: &Mutex<Queues>, caller: &Waker, release_free: fn()) {
+fn work<F: Folder>(store: &Journaled<F>, queues: &Mutex<Queues>, caller: &Waker) {
     let mut next = locked(queues).next();
     while let Some(mut load) = next {
         let weight = load.read_next(store);
-        if weight >= LARGE_READ_BYTES {
-            release_free();
-        }
         next = locked(queues).after_read(load, weight);
     }
     caller.wake_by_ref();

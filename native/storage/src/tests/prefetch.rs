@@ -31,7 +31,7 @@ pub(super) fn with_prefetch(kind: StorageKind, test: impl FnOnce(Store)) {
     let runtime = tokio::runtime::Builder::new_current_thread().build().expect("a runtime");
     let (_entered, directory) = (runtime.enter(), tempfile::tempdir().expect("a directory"));
     let mut store = Store::open(directory.path(), kind, Durability::Os, CacheSize::MIN).expect("opens");
-    assert!(store.enable_prefetch(|| ()));
+    assert!(store.enable_prefetch());
     test(store);
 }
 
