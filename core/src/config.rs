@@ -442,8 +442,8 @@ pub struct Config {
     pub repair: Repair,
     /// The request timeout if the client sets none. Defaults to 5 s.
     pub request_timeout: Duration,
-    /// The time that a response waits after the write quorum, so that it can list the remaining replicas. Defaults to
-    /// 10 ms.
+    /// The time that a response waits after the write quorum, so that it can list the remaining replicas, if they have
+    /// recently been that fast. Defaults to 1 ms.
     pub linger: Duration,
     /// The number of in-flight requests per shard above which the node saves work: reads contact only as many owners as
     /// they need, and responses do not wait to list slower replicas. Defaults to 2.
@@ -492,7 +492,7 @@ impl Default for Config {
             timing: Timing::default(),
             repair: Repair::default(),
             request_timeout: Duration::from_secs(5),
-            linger: Duration::from_millis(10),
+            linger: Duration::from_millis(1),
             busy_from: BUSY_FROM,
             optimistic_writes: false,
             value_bytes_max: limits::VALUE_BYTES_DEFAULT,

@@ -128,7 +128,7 @@ impl<S: Storage> Coordinator<'_, S> {
         if may_keep_reserve && self.is_busy {
             self.shared.busy_reads = (self.shared.busy_reads + 1) % FULL_READ_EVERY;
             if self.shared.busy_reads != 0 {
-                round.keep_reserve(self.view);
+                self.keep_reserve(&mut round);
             }
         }
         self.enter(stage(Box::new(round)));
@@ -215,15 +215,11 @@ impl<S: Storage> Coordinator<'_, S> {
         }
         let now = self.context.effects.now;
         let result = self.strip_stale_hints(from, result);
-        // The hedge delay is for the other nodes of this region.
-        let is_latency_sample = *from != self.routing.me && self.operation.reach == Reach::Local;
         let Some(round) = self.operation.round() else { return };
         round.expiry_check_time = self.context.expiry_clock();
         match result {
             Ok(ReplicaResponse::Holds { set, synced }) if !round.is_write() => {
-                if is_latency_sample && let Some(took) = round.waited_for(from, now) {
-                    self.shared.replica_latency.note(took);
-                }
+                self.note_read_latency(from);
                 if !self.record_read(from, set, synced) {
                     return self.end(Err(RequestError::Overloaded));
                 }
@@ -232,6 +228,7 @@ impl<S: Storage> Coordinator<'_, S> {
                 if !round.record_vote(from) {
                     return;
                 }
+                self.note_write_latency(from);
                 self.note_vote(from);
             }
             // It did not store the proposal, which another owner has accepted.
@@ -399,6 +396,7 @@ impl<S: Storage> Coordinator<'_, S> {
         if called.is_empty() {
             return;
         }
+        self.note_silent_nodes();
         self.context.effects.cause = cause;
         for to in &called {
             let key = &self.operation.request.key;
@@ -439,8 +437,6 @@ impl<S: Storage> Coordinator<'_, S> {
 
     /// Advances or ends the request if the round is decided.
     pub(super) fn evaluate(&mut self) {
-        let now = self.context.effects.now;
-        let linger = if self.is_busy { Duration::ZERO } else { self.context.start.config.linger };
         let view = self.view;
         let reading_for_write =
             matches!(self.operation.stage, Stage::Reading(_)) && self.operation.request.kind() != OperationKind::Get;
@@ -496,16 +492,25 @@ impl<S: Storage> Coordinator<'_, S> {
                 self.operation.read_fallbacks = round.voting_fallbacks();
                 self.begin_writing(Some(seen));
             }
-            // The write is safe already. It waits briefly, so that the reply can list the other owners too.
-            QuorumState::Met if round.is_write() && !complete && !linger.is_zero() => {
-                if round.linger_until.is_none() {
-                    round.linger_until = Some(now + linger);
-                    self.note_quorum();
-                    self.dequeue();
-                    self.reschedule();
-                }
-            }
+            QuorumState::Met if round.is_write() && !complete => self.linger_or_succeed(),
             QuorumState::Met => self.succeed(),
+        }
+    }
+
+    /// Replies to a write that is safe already, or first waits briefly for the other owners.
+    fn linger_or_succeed(&mut self) {
+        let now = self.context.effects.now;
+        let linger = self.linger_time();
+        if linger.is_zero() {
+            return self.succeed();
+        }
+        if let Some(round) = self.operation.round()
+            && round.linger_until.is_none()
+        {
+            round.linger_until = Some(now + linger);
+            self.note_quorum();
+            self.dequeue();
+            self.reschedule();
         }
     }
 

@@ -257,7 +257,8 @@ impl<S: Storage> Coordinator<'_, S> {
         }
     }
 
-    /// Returns the first other owner that is up and has not been tried. The sender of the request comes last.
+    /// Returns the first other owner that is up and has not been tried. Slow ones come after the others, and the
+    /// sender of the request last.
     fn next_owner(&self, tried: &SortedMap<NodeId, Time>) -> Option<NodeId> {
         let routing = self.routing;
         let primaries = routing.rings.ring().preference_list(self.position()).primaries();
@@ -265,7 +266,8 @@ impl<S: Storage> Coordinator<'_, S> {
             .iter()
             .filter(|node| **node != routing.me && !routing.down.contains(*node) && !tried.contains_key(node));
         let is_sender = |owner: &NodeId| matches!(&self.operation.origin, Origin::Peer { node, .. } if node == owner);
-        candidates.min_by_key(|node| (is_sender(node), self.is_last_resort(node))).cloned()
+        let handicap = self.forwarding_handicaps(candidates.clone());
+        candidates.min_by_key(|node| (is_sender(node), self.is_last_resort(node), handicap(node))).cloned()
     }
 
     /// Returns true if an owner was recently unresponsive, or its clock is far ahead and would expire values early.

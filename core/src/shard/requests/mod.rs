@@ -18,9 +18,11 @@ mod mint;
 mod optimistic_write;
 mod ordering;
 mod outcome;
+mod peer_latencies;
 mod quorum;
 mod retry;
 mod shared_state;
+mod slow_replicas;
 
 #[cfg(test)]
 pub(super) use self::outcome::READ_REPAIR_WINDOW;

@@ -113,14 +113,11 @@ impl<S: Storage> Coordinator<'_, S> {
         if !round.includes(from) {
             return;
         }
-        let took = round.waited_for(from, self.context.effects.now);
         let peers = round.waiting(self.view).count().saturating_sub(1);
         match result {
             Ok(response @ (ReplicaResponse::Accepted | ReplicaResponse::Written)) => {
-                if response == ReplicaResponse::Accepted
-                    && let Some(took) = took
-                {
-                    self.shared.replica_latency.note(took);
+                if response == ReplicaResponse::Accepted {
+                    self.note_read_latency(from);
                 }
                 let Some(proposal) = self.end_proposal() else { return };
                 self.note_minted(proposal.fresh.dot(), proposal.replaces, None);

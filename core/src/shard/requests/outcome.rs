@@ -148,6 +148,7 @@ impl<S: Storage> Coordinator<'_, S> {
     /// Performs read repair once all responses have arrived or the wait is over: sends the merged set to each stale
     /// owner (Dynamo, section 5). Fallbacks deliver their hints independently.
     pub(super) fn close_and_read_repair(&mut self) {
+        self.note_silent_nodes();
         let Stage::Reading(round) = self.close() else { return };
         let trace = self.operation.request.trace;
         let layout = self.routing.rings.id;

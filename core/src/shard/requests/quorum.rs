@@ -166,7 +166,7 @@ pub(super) struct KeyRouting<'a> {
     pub(super) rings: &'a Rings,
     pub(super) position: Position,
     /// The owners that serve reads.
-    owners: &'a [NodeId],
+    pub(super) owners: &'a [NodeId],
     replication: Replication,
     reach: Reach,
     pub(super) down: &'a SortedSet<NodeId>,
@@ -271,14 +271,15 @@ impl Round {
         self.owners().iter().any(|owner| owner.is_reserve)
     }
 
-    /// Contacts only as many owners as the quorum needs, and keeps the rest in reserve in case one fails. Picks the
-    /// owners that follow this node, which spreads the load evenly.
-    pub(super) fn keep_reserve(&mut self, view: KeyRouting<'_>) {
+    /// Contacts only as many owners as the quorum needs, and keeps the rest in reserve in case one fails. Among those
+    /// with the lowest handicap, picks the owners that follow this node, which spreads the load evenly.
+    pub(super) fn keep_reserve(&mut self, view: KeyRouting<'_>, handicap: impl Fn(&NodeId) -> Duration) {
         let needed = self.owners_needed();
         let first = self.first_owner_index(view);
         let (before, from) = self.members[..self.owners].split_at_mut(first);
-        let live = from.iter_mut().chain(before).filter(|owner| !view.is_down(&owner.node));
-        for owner in live.skip(needed) {
+        let mut live: Vec<_> = from.iter_mut().chain(before).filter(|owner| !view.is_down(&owner.node)).collect();
+        live.sort_by_key(|owner| handicap(&owner.node));
+        for owner in live.into_iter().skip(needed) {
             owner.is_reserve = true;
         }
     }

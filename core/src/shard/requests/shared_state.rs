@@ -8,6 +8,7 @@ use alloc::vec::Vec;
 use super::coordination::{Coordination, Origin};
 use super::forwarded_writes::ForwardedWrites;
 use super::latency::Latency;
+use super::peer_latencies::PeerLatencies;
 use super::quorum::Reach;
 use crate::causality::{ClientContext, HybridClock};
 use crate::cluster_version::ClusterVersion;
@@ -54,6 +55,8 @@ pub(super) struct SharedState {
     pub(super) unresponsive_until: SortedMap<NodeId, Time>,
     pub(super) replica_latency: Latency,
     pub(super) forward_latency: Latency,
+    pub(super) read_latencies: PeerLatencies,
+    pub(super) write_latencies: PeerLatencies,
     /// The clock that timestamps versions.
     pub(super) clock: HybridClock,
 }

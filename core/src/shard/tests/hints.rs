@@ -57,7 +57,8 @@ fn without_hints_nothing_is_sent_and_no_timer_runs() {
 
 #[test]
 fn a_full_fallback_rejects_a_hint_and_the_write_succeeds_at_others() {
-    let mut config = Config::default();
+    // Long enough for the reply to list a second fallback.
+    let mut config = Config { linger: Duration::from_millis(10), ..Config::default() };
     config.repair.hints_max = 2;
     let mut cluster = Cluster::with(&FIVE, config);
     let keys: Vec<Key> = keys(&cluster).take(5).collect();

@@ -16,6 +16,7 @@ mod lost;
 mod prefetch;
 mod proposals;
 mod quorum;
+mod slow_replicas;
 mod tombstone_gc;
 mod transfer;
 
@@ -106,6 +107,8 @@ struct Cluster {
     down: SortedSet<NodeId>,
     /// Nodes that are partitioned away, even if the others consider them up.
     silent: SortedSet<NodeId>,
+    /// A node whose messages take this much longer, in both directions.
+    distant: Option<(NodeId, Duration)>,
     /// Returns true for messages that the network drops.
     loses: fn(&ShardMessage) -> bool,
     queue: BTreeMap<(Time, u64), Item>,
@@ -241,6 +244,7 @@ impl Cluster {
             rings,
             down: SortedSet::new(),
             silent: SortedSet::new(),
+            distant: None,
             loses: |_| false,
             queue: BTreeMap::new(),
             counter: 0,
@@ -386,7 +390,11 @@ impl Cluster {
                     self.sent.push((me.clone(), to.clone(), message.clone()));
                     if !(self.loses)(message) {
                         let envelope = Box::new(envelope);
-                        self.put(Item::Arrives { from: me.clone(), to, envelope }, LATENCY);
+                        let delay = match &self.distant {
+                            Some((distant, delay)) if *distant == me || *distant == to => *delay,
+                            _ => Duration::ZERO,
+                        };
+                        self.put(Item::Arrives { from: me.clone(), to, envelope }, LATENCY + delay);
                     }
                 }
                 Output::Reply { token, reply } => {
