@@ -8,7 +8,6 @@ use alloc::boxed::Box;
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
-use core::time::Duration;
 use core::{iter, mem};
 
 use super::coordination::{AppliedChange, Coordination, Write};
@@ -22,12 +21,9 @@ use crate::error::RequestError;
 use crate::id::RequestKey;
 use crate::limits;
 use crate::planted::planted;
-use crate::request::{Operation, Reply, Request, Success};
+use crate::request::{Reply, Success};
 use crate::shard::clocks;
 use crate::storage::Storage;
-
-/// The largest difference between the deadlines of combined changes, which all end with the first one.
-const DEADLINES_WITHIN: Duration = Duration::from_millis(250);
 
 /// The changes to one key that share a write.
 struct Batch {
@@ -42,26 +38,6 @@ struct Batch {
 impl Batch {
     fn commit(&mut self) -> Result<&SiblingSet, RequestError> {
         self.draft.commit().map_err(|error| RequestError::InvalidChange(error.to_string()))
-    }
-}
-
-impl Coordination {
-    /// Returns true if a waiting request can share the rounds of this one.
-    pub(super) fn can_combine(&self, other: &Self) -> bool {
-        let options = |request: &Request| match &request.operation {
-            // A change that replaces the key needs a stricter read than the others.
-            Operation::Change { change, .. } if !change.replace && change.whole().is_none() => {
-                Some((request.quorum, request.primaries, request.sloppy))
-            }
-            _ => None,
-        };
-        // One round acknowledges them all, so it must give each the quorum that it has requested.
-        let Some(own) = options(&self.request) else { return false };
-        let has_same_quorum = options(&other.request) == Some(own) && self.reach == other.reach;
-        let deadline_gap = self.deadline.max(other.deadline).since(self.deadline.min(other.deadline));
-        // Only the first request's clock check is run.
-        let has_same_clock_check = self.has_unchecked_expiry == other.has_unchecked_expiry;
-        has_same_quorum && deadline_gap <= DEADLINES_WITHIN && has_same_clock_check
     }
 }
 

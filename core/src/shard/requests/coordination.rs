@@ -3,6 +3,7 @@
 use alloc::boxed::Box;
 use alloc::string::String;
 use alloc::vec::Vec;
+use core::time::Duration;
 
 use super::quorum::{Reach, Requirements, Round, RoundKind};
 use super::retry::Retry;
@@ -18,6 +19,9 @@ use crate::planted::{Planted, planted};
 use crate::request::{Operation, Quorum, Request};
 use crate::sorted::SortedMap;
 use crate::time::{Time, WallTime};
+
+/// The largest difference between the deadlines of combined requests, which all end with the first one.
+const DEADLINES_WITHIN: Duration = Duration::from_millis(250);
 
 /// The recipient of the reply.
 #[derive(Clone, Debug)]
@@ -68,8 +72,10 @@ pub(super) struct Coordination {
     pub(super) has_background_read: bool,
     /// The fallbacks that responded to the read before a write.
     pub(super) read_fallbacks: Vec<FallbackNode>,
-    /// The changes that share the rounds of this one.
+    /// The changes that share the rounds of this one, or the puts that will replace it.
     pub(super) combined: Vec<CombinedChange>,
+    /// The puts that this one has replaced before they were stored.
+    pub(super) overwritten: Vec<Overwritten>,
     /// The result of this change and of each combined one, once they are applied.
     pub(super) applied: Vec<Result<AppliedChange, RequestError>>,
     /// The dots of the versions that they wrote.
@@ -87,13 +93,47 @@ pub(super) enum Confirmation {
     Failed,
 }
 
-/// A change that another request coordinates.
+/// A change or put that another request coordinates.
 #[derive(Clone, Debug)]
 pub(super) struct CombinedChange {
     pub(super) origin: Origin,
     pub(super) lease: Lease,
     pub(super) request: Request,
     pub(super) cause: Option<EventId>,
+}
+
+/// A put that waits for the quorum of the one that has replaced it, with its client's view of the key.
+#[derive(Clone, Debug)]
+pub(super) struct Overwritten {
+    pub(super) origin: Origin,
+    pub(super) cause: Option<EventId>,
+    pub(super) set: SiblingSet,
+    pub(super) context: String,
+}
+
+/// The kinds of request that can share their rounds with others of the same kind.
+#[derive(PartialEq)]
+enum Combinable {
+    Change,
+    Put,
+    /// Its read needs more owners than that of a permanent put.
+    PutWithTtl,
+}
+
+impl Combinable {
+    fn of(request: &Request) -> Option<Self> {
+        match &request.operation {
+            // A change that replaces the key needs a stricter read than the others.
+            Operation::Change { change, .. } if !change.replace && change.whole().is_none() => Some(Self::Change),
+            // A context says what its put replaces, and an idempotency key must be looked up first.
+            Operation::Write { value, context: None, request_key: None, .. } => match value {
+                Content::Value(_) => Some(Self::Put),
+                Content::Until(..) => Some(Self::PutWithTtl),
+                Content::Deleted | Content::Ended(_) | Content::Part(_) => None,
+            },
+            Operation::Get | Operation::Change { .. } | Operation::Write { .. } => None,
+        }
+    }
 }
 
 /// A client's view of a key just after its change.
@@ -228,9 +268,22 @@ impl Coordination {
             has_background_read: false,
             read_fallbacks: Vec::new(),
             combined: Vec::new(),
+            overwritten: Vec::new(),
             applied: Vec::new(),
             written: Vec::new(),
         }
+    }
+
+    /// Returns true if a waiting request can share the rounds of this one.
+    pub(super) fn can_combine(&self, other: &Self) -> bool {
+        let kind = Combinable::of(&self.request);
+        let has_same_kind = kind.is_some() && kind == Combinable::of(&other.request);
+        // One round acknowledges them all, so it must give each the quorum that it has requested.
+        let quorum = |one: &Self| (one.request.quorum, one.request.primaries, one.request.sloppy, one.reach);
+        let deadline_gap = self.deadline.max(other.deadline).since(self.deadline.min(other.deadline));
+        // Only the first request's clock check is run.
+        let has_same_clock_check = self.has_unchecked_expiry == other.has_unchecked_expiry;
+        has_same_kind && quorum(self) == quorum(other) && deadline_gap <= DEADLINES_WITHIN && has_same_clock_check
     }
 
     /// Returns the request's quorum: the client's choice, or else the cluster default.

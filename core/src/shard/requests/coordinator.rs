@@ -283,6 +283,7 @@ impl<S: Storage> Coordinator<'_, S> {
         if self.operation.request.change().is_some() {
             return self.reply_to_changes(&reply);
         }
+        self.reply_to_combined_puts(&reply);
         let Coordination { origin, request, .. } = &*self.operation;
         self.shared.reply(self.context, origin, request.kind(), &request.key, reply);
     }

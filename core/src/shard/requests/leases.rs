@@ -29,7 +29,7 @@ impl Coordination {
     }
 
     /// Lets a combined change take the place of this request, and returns the one that had it.
-    fn exchange(&mut self, change: CombinedChange) -> CombinedChange {
+    pub(super) fn exchange(&mut self, change: CombinedChange) -> CombinedChange {
         CombinedChange {
             origin: mem::replace(&mut self.origin, change.origin),
             lease: mem::replace(&mut self.lease, change.lease),

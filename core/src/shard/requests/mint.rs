@@ -84,6 +84,8 @@ impl<S: Storage> Coordinator<'_, S> {
         };
         let part_dots: Vec<FreshDot> =
             parts.iter().map(|_| self.next_dot(&set, &replaces)).collect::<Result<_, _>>()?;
+        let combined_dots: Vec<FreshDot> =
+            (0..self.operation.combined.len()).map(|_| self.next_dot(&set, &replaces)).collect::<Result<_, _>>()?;
         let version = self.new_version(&set, &replaces);
         let timestamp = version.stamp;
         let unknown = self.operation.context.as_ref().map(|context| context.requests_unknown_to(&set, request_key));
@@ -99,16 +101,17 @@ impl<S: Storage> Coordinator<'_, S> {
             }
             None => self.context.note_minted(self.position().slice(), &self.operation.request.key, fresh.dot()),
         }
-        self.note_minted(fresh.dot(), replaces, request_key);
+        self.note_minted(fresh.dot(), replaces.clone(), request_key);
         for (fresh, part) in part_dots.into_iter().zip(parts) {
             let version = Version { stamp: part.timestamp.unwrap_or(timestamp), value: part.content, request: None };
             set.update(&VersionVector::new(), fresh, version).map_err(invalid)?;
             set.set_scope(fresh.dot(), part.scope);
             self.note_minted(fresh.dot(), VersionVector::new(), None);
         }
+        let fresh = self.overwrite_in_turn(&mut set, fresh.dot(), replaces, combined_dots).map_err(invalid)?;
         // Include superseded versions, or each response's context would have one more gap than the last.
-        let seen = set.context_of(fresh.dot());
-        Ok(Minted::Write(Box::new(Write { set, fresh: fresh.dot(), seen, is_retry: false })))
+        let seen = set.context_of(fresh);
+        Ok(Minted::Write(Box::new(Write { set, fresh, seen, is_retry: false })))
     }
 
     /// Returns the version that a plain write adds to a set.

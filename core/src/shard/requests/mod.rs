@@ -18,6 +18,7 @@ mod mint;
 mod optimistic_write;
 mod ordering;
 mod outcome;
+mod overwrites;
 mod peer_latencies;
 mod quorum;
 mod retry;
@@ -246,15 +247,15 @@ impl Requests {
         }
     }
 
-    /// Moves the changes that wait directly behind a change into it. A change that arrives later must not join them:
-    /// its read would have begun before it was sent.
+    /// Moves the changes or puts that wait directly behind one of their kind into it. One that arrives later must not
+    /// join them: its read would have begun before it was sent.
     fn combine(&mut self, id: RequestId) {
         let mut versions = 0;
         while let Some(head) = self.operations.get(&id)
             && let Some(next) = self.shared.second_in_queue(head).and_then(|id| self.operations.get(&id))
             && head.can_combine(next)
         {
-            versions += next.request.change().map_or(0, Change::versions_max);
+            versions += next.request.change().map_or(1, Change::versions_max);
             if versions > limits::COMBINED_VERSIONS_MAX {
                 return;
             }

@@ -85,6 +85,10 @@ impl<S: Storage> Coordinator<'_, S> {
         if request_key.is_some() || context.is_some() {
             return false;
         }
+        // A widened proposal keeps its one dot, but combined puts need one each.
+        if !self.operation.combined.is_empty() {
+            return false;
+        }
         // The clock and the leases are otherwise checked after the read, which a proposal skips.
         if self.operation.has_unchecked_expiry || !self.holds_leases() {
             return false;

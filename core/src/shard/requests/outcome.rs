@@ -13,7 +13,7 @@ use core::time::Duration;
 use super::coordination::Stage;
 use super::coordinator::Coordinator;
 use super::quorum::{Reach, RoundKind};
-use crate::causality::{SiblingSet, Version};
+use crate::causality::{SiblingSet, Version, VersionVector};
 use crate::error::RequestError;
 use crate::event::{EventKind, OperationKind};
 use crate::hash::Position;
@@ -77,22 +77,31 @@ impl<S: Storage> Coordinator<'_, S> {
         self.operation.reach == Reach::Local && self.routing.rings.remote_rings().next().is_some()
     }
 
-    /// Returns the client's view of a set, and its context. The context of a write covers only what it replaced.
+    /// Returns the client's view of a set, and its context.
     fn client_view(&self, set: SiblingSet) -> (SiblingSet, String) {
-        let key = &self.operation.request.key;
-        // Never earlier than the agreed horizon: a slow clock must not show what other owners may have collected.
-        let now = self.context.expiry_check_time(self.position().slice(), [&set]);
         match &self.operation.stage {
             // Each change has its own view already.
             Stage::Writing { .. } if self.operation.request.change().is_some() => (SiblingSet::new(), String::new()),
-            Stage::Writing { write, .. } => {
-                let now = if set.has_parts() { set.caught_up(now) } else { now };
-                let set = set.resolved(now, false);
-                let context = self.context.encode_context(key, &set, &write.seen);
-                (set, context)
+            Stage::Writing { write, .. } => self.writer_view(set, &write.seen),
+            _ => {
+                let now = self.view_time(&set);
+                self.context.resolve(&self.operation.request.key, set, now)
             }
-            _ => self.context.resolve(key, set, now),
         }
+    }
+
+    /// Returns a writer's view of a set, and a context that covers only `seen`.
+    pub(super) fn writer_view(&self, set: SiblingSet, seen: &VersionVector) -> (SiblingSet, String) {
+        let now = self.view_time(&set);
+        let now = if set.has_parts() { set.caught_up(now) } else { now };
+        let set = set.resolved(now, false);
+        let context = self.context.encode_context(&self.operation.request.key, &set, seen);
+        (set, context)
+    }
+
+    /// Never earlier than the agreed horizon: a slow clock must not show what other owners may have collected.
+    fn view_time(&self, set: &SiblingSet) -> WallTime {
+        self.context.expiry_check_time(self.position().slice(), [set])
     }
 
     pub(super) fn build_success(&mut self, set: SiblingSet, context: String) -> Success {

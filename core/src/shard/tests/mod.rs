@@ -13,6 +13,7 @@ mod key_index;
 mod late_writes;
 mod listing;
 mod lost;
+mod overwrites;
 mod prefetch;
 mod proposals;
 mod quorum;
