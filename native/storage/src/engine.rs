@@ -25,12 +25,12 @@ pub(super) trait Engine: Send + Sync {
     /// Reads rows from `from` (inclusive) to `to` (exclusive and greater than `from`; `None` is unbounded).
     fn range(&self, table: Table, from: &[u8], to: Option<&[u8]>) -> Result<Stored<'_>, StorageError>;
 
-    /// Returns false if the engine knows, without a disk read, that it has no row under a key.
-    fn may_contain(&self, _: Table, _key: &[u8]) -> bool {
-        true
+    /// Like [`Self::get`], but returns `None` instead of waiting for the disk or reporting an error.
+    fn get_cached(&self, _: Table, _key: &[u8]) -> Option<Option<Bytes>> {
+        None
     }
 
-    /// Like [`Self::may_contain`], for the rows of [`Self::range`].
+    /// Returns false if the engine knows, without a disk read, that it has no row in a range.
     fn may_overlap(&self, _: Table, _from: &[u8], _to: Option<&[u8]>) -> bool {
         true
     }

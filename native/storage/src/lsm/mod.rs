@@ -139,8 +139,9 @@ impl Lsm {
 }
 
 impl Engine for Lsm {
-    fn may_contain(&self, table: Table, key: &[u8]) -> bool {
-        self.tree(table).snapshot().may_contain(key)
+    fn get_cached(&self, table: Table, key: &[u8]) -> Option<Option<Bytes>> {
+        let row = self.tree(table).snapshot().get_cached(key)?;
+        Some(row.as_deref().map(Bytes::copy_from_slice))
     }
 
     fn may_overlap(&self, table: Table, from: &[u8], to: Option<&[u8]>) -> bool {

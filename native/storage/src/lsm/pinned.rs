@@ -75,20 +75,35 @@ impl Pinned {
         blocks.ends.is_sorted_by(|a, b| a < b).then_some(Self { filters, blocks, id, descriptors })
     }
 
-    pub(super) fn may_contain(&self, head: u64, hash: u64) -> bool {
-        self.filters.candidates(head).iter().any(|filter| filter.maybe_contains_hash(hash).unwrap_or(true))
-    }
-
     /// Like [`Table::get`].
     pub(super) fn get(&self, table: &Table, key: &[u8], hash: u64) -> lsm_tree::Result<Option<InternalValue>> {
+        let compression = table.metadata.data_block_compression;
+        self.find(key, hash, |handle| Block::from_file(&*self.open(table)?, handle, compression))
+    }
+
+    /// Like [`Self::get`], but returns `None` unless the file is open, and the page cache has the blocks intact.
+    pub(super) fn get_cached(&self, table: &Table, key: &[u8], hash: u64) -> Option<Option<InternalValue>> {
+        let read = |handle| {
+            let file = self.descriptors.access_for_table(&self.id)?;
+            let block = read_cached(&file, handle)?;
+            Block::from_reader(&mut &block[..], table.metadata.data_block_compression).ok()
+        };
+        self.find(key, hash, |handle| read(handle).ok_or(())).ok()
+    }
+
+    fn find<E>(
+        &self,
+        key: &[u8],
+        hash: u64,
+        read: impl Fn(BlockHandle) -> Result<Block, E>,
+    ) -> Result<Option<InternalValue>, E> {
         let head = head(key);
-        if !self.may_contain(head, hash) {
+        let mut filters = self.filters.candidates(head).iter();
+        if !filters.any(|filter| filter.maybe_contains_hash(hash).unwrap_or(true)) {
             return Ok(None);
         }
-        let file = self.open(table)?;
         for handle in self.blocks.candidates(head) {
-            let block = DataBlock::new(Block::from_file(&file, *handle, table.metadata.data_block_compression)?);
-            if let Some(item) = block.point_read(key, SeqNo::MAX) {
+            if let Some(item) = DataBlock::new(read(*handle)?).point_read(key, SeqNo::MAX) {
                 return Ok(Some(item));
             }
         }
@@ -103,4 +118,21 @@ impl Pinned {
         self.descriptors.insert_for_table(self.id, file.clone());
         Ok(file)
     }
+}
+
+/// Reads a block from the page cache. Returns `None` if the disk would have to be read.
+#[cfg(target_os = "linux")]
+fn read_cached(file: &File, handle: BlockHandle) -> Option<Vec<u8>> {
+    use rustix::io::{ReadWriteFlags, preadv2};
+
+    let mut block = vec![0; handle.size() as usize];
+    let buffers = &mut [std::io::IoSliceMut::new(&mut block)];
+    let read = preadv2(file, buffers, *handle.offset(), ReadWriteFlags::NOWAIT).ok()?;
+    (read == block.len()).then_some(block)
+}
+
+/// Other systems have no read that is sure not to wait.
+#[cfg(not(target_os = "linux"))]
+fn read_cached(_: &File, _: BlockHandle) -> Option<Vec<u8>> {
+    None
 }

@@ -63,12 +63,17 @@ impl Snapshot {
         Ok(None)
     }
 
-    pub(super) fn may_contain(&self, key: &[u8]) -> bool {
-        let (head, hash) = (head(key), Builder::get_hash(key));
-        self.runs.iter().flat_map(|run| run.candidates(head)).any(|(file, pinned)| {
-            file.metadata.key_range.contains_key(key)
-                && pinned.as_ref().is_none_or(|pinned| pinned.may_contain(head, hash))
-        })
+    /// Like [`Self::get`], but returns `None` instead of waiting for the disk or reporting an error.
+    pub(super) fn get_cached(&self, key: &[u8]) -> Option<Option<Slice>> {
+        let head = head(key);
+        let hash = Builder::get_hash(key);
+        let files = self.runs.iter().flat_map(|run| run.candidates(head));
+        for (file, pinned) in files.filter(|(file, _)| file.metadata.key_range.contains_key(key)) {
+            if let Some(item) = pinned.as_ref()?.get_cached(file, key, hash)? {
+                return Some((!item.is_tombstone()).then_some(item.value));
+            }
+        }
+        Some(None)
     }
 
     pub(super) fn files(&self) -> impl Iterator<Item = &Table> {

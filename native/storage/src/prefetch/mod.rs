@@ -196,7 +196,7 @@ impl State {
     }
 }
 
-/// Serves disk reads from the buffer. A miss aborts the read.
+/// Serves disk reads from the buffer, or from the caches beneath it. A miss aborts the read.
 struct Replay<'a> {
     engine: &'a dyn Engine,
     buffer: &'a Buffer,
@@ -217,8 +217,8 @@ impl Replay<'_> {
 
 impl Source for Replay<'_> {
     fn row(&self, version: TableVersion, key: &[u8], _: impl FnOnce() -> Row) -> Row {
-        let absent = || (!self.engine.may_contain(version.table, key)).then_some(Ok(None));
-        self.found(self.buffer.row(version, key).or_else(absent))
+        let cached = || self.engine.get_cached(version.table, key).map(Ok);
+        self.found(self.buffer.row(version, key).or_else(cached))
     }
 
     fn range<'a>(

@@ -101,3 +101,33 @@ fn no_row_is_loaded_twice_although_the_disk_is_faster_than_the_work() {
         }
     });
 }
+
+/// Returns true if the file system of the temporary directory can read without waiting.
+#[cfg(target_os = "linux")]
+fn can_read_without_waiting() -> bool {
+    let file = tempfile::NamedTempFile::new().expect("a file");
+    fs::write(&file, "cached").expect("writes");
+    let mut byte = [0];
+    let buffers = &mut [io::IoSliceMut::new(&mut byte)];
+    rustix::io::preadv2(file.as_file(), buffers, 0, rustix::io::ReadWriteFlags::NOWAIT).is_ok()
+}
+
+#[test]
+#[cfg(target_os = "linux")]
+fn objects_in_the_page_cache_are_read_without_another_thread() {
+    with_prefetch(StorageKind::Lsm, |store| {
+        let row = |number: u64| (Space::Objects, number.to_be_bytes().to_vec(), Some(vec![number as u8; 1_000]));
+        let rows: Vec<Row> = (0..2_000).map(row).collect();
+        store.clone().apply(batch(&rows)).expect("applies");
+        store.checkpoint().expect("merges");
+        // The first read opens the file.
+        load(&store, || store.get(Space::Objects, &rows[0].1));
+        let is_inline = can_read_without_waiting();
+        for (space, key, row) in rows.iter().skip(1).step_by(20) {
+            assert_eq!(store.is_loaded(&mut || drop(store.get(*space, key))), is_inline, "{key:?}");
+            load(&store, || store.get(*space, key));
+            assert_eq!(store.get(*space, key).expect("reads").as_deref(), row.as_deref());
+        }
+        assert_eq!(store.meters().expect("a disk").blocking_reads.get(), 0);
+    });
+}
