@@ -28,6 +28,8 @@ pub(crate) const SIBLINGS_WIRE_MAX: usize = 30_000;
 pub const SIBLINGS_WARN: usize = 25;
 /// Most memory of the sets and maps that a shard keeps decoded, in bytes.
 pub(crate) const DECODED_BYTES_MAX: u64 = 8 * 1_024 * 1_024;
+/// The size of a row from which a change reads no more replicas than its quorum needs.
+pub(crate) const LARGE_CRDT_ROW_BYTES: usize = 16 * 1_024;
 /// The number of versions from which a set or map is worth keeping decoded.
 pub(crate) const DECODED_VERSIONS_MIN: usize = 32;
 /// Most keys with siblings that a shard lists, and that a node reports.

@@ -125,7 +125,7 @@ impl<S: Storage> Coordinator<'_, S> {
         let mut round = Round::new(round_id, requirements, hedge_delay + transfer_time, retry, self.view);
         // A reserve is counted for one set of owners, so a read in all regions cannot keep one.
         let may_keep_reserve = !is_write && self.operation.reach == Reach::Local;
-        if may_keep_reserve && self.is_busy {
+        if may_keep_reserve && (self.is_busy || self.changes_large_row()) {
             self.shared.busy_reads = (self.shared.busy_reads + 1) % FULL_READ_EVERY;
             if self.shared.busy_reads != 0 {
                 self.keep_reserve(&mut round);
@@ -134,6 +134,12 @@ impl<S: Storage> Coordinator<'_, S> {
         self.enter(stage(Box::new(round)));
         self.shared.rounds.insert(round_id, self.operation.id);
         self.send_round();
+    }
+
+    /// Returns true if the request changes a large set or map. Each replica that it reads costs an eighth of its time.
+    fn changes_large_row(&self) -> bool {
+        let request = &self.operation.request;
+        request.change().is_some() && self.context.row_bytes(&request.key) >= limits::LARGE_CRDT_ROW_BYTES
     }
 
     /// Moves the request to its next stage. Late responses to the previous round are ignored from then on.

@@ -1,6 +1,7 @@
 //! Tests that no request waits for a slow owner that its quorum can do without.
 
 use super::*;
+use crate::change::Edit;
 
 /// Sends a request, and returns its result and the milliseconds that it took.
 fn timed(cluster: &mut Cluster, at: &str, request: Request) -> (String, u128) {
@@ -33,7 +34,7 @@ fn a_lone_write_waits_only_for_an_owner_that_has_recently_been_almost_as_fast() 
 
 #[test]
 fn a_busy_node_reads_from_a_fast_owner_until_the_slow_one_has_recovered() {
-    let change = |key: &Key| Request::change_of(key.clone(), crate::change::Edit::Add(1).into());
+    let change = |key: &Key| Request::change_of(key.clone(), Edit::Add(1).into());
     for request in [get, change] {
         for delay in [Duration::from_millis(2), Duration::from_millis(100), Duration::from_secs(3_600)] {
             let (mut cluster, key) = start_with(&["a", "b", "c"], Config { busy_from: 0, ..Config::default() });
@@ -68,5 +69,22 @@ fn a_request_is_forwarded_to_a_fast_owner() {
             timed(&mut cluster, "d", request(&Key::new(&format!("other-{number}")).expect("a valid key")));
         }
         assert_eq!(cluster.send_request("d", request(&key)).expect("it succeeds").coordinator, node("b"));
+    }
+}
+
+#[test]
+fn a_change_to_a_large_set_mostly_reads_no_more_replicas_than_it_needs() {
+    for (members, reads) in [(10, 16), (900, 9)] {
+        let (mut cluster, key) = start(&["a", "b", "c"]);
+        let insert = |numbers: core::ops::Range<u32>| {
+            let insert = numbers.map(|number| format!("member-{number}").into()).collect();
+            Request::change_of(key.clone(), Edit::Set { insert, remove: BTreeSet::new() }.into())
+        };
+        timed(&mut cluster, "a", insert(0..members));
+        cluster.sent.clear();
+        for number in 0..8 {
+            cluster.send_request("a", insert(number..number + 1)).expect("it is changed");
+        }
+        assert_eq!(cluster.count_sent(|message| matches!(message, ShardMessage::Read { .. })), reads, "{members}");
     }
 }

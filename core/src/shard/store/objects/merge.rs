@@ -51,6 +51,14 @@ impl<S: Storage> Context<S> {
         rows::load(&self.storage, key)
     }
 
+    /// Returns the size of a key's row, or 0 if it is absent or unreadable.
+    pub(in crate::shard) fn row_bytes(&self, key: &Key) -> usize {
+        match rows::with_object_key(key, |place| self.storage.get(Space::Objects, place)) {
+            Ok(Some(row)) => row.len(),
+            Ok(None) | Err(_) => 0,
+        }
+    }
+
     /// Reads a page of objects in a storage key range. Schedules a repair for corrupt ones.
     pub(in crate::shard) fn scan(
         &mut self,
