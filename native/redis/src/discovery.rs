@@ -81,10 +81,11 @@ impl Discovery {
         let mut scope = Scope { times_us: self.times_us, ..self.scope.unwrap_or_default() };
         (scope.attempts, scope.spent) = (scope.attempts.saturating_add(1), scope.spent.saturating_add(time));
         if scope.attempts >= DISCOVERY_ATTEMPTS_MAX || scope.spent > DISCOVERY_TIME_MAX {
-            return Err(Error::fixed(
-                "ERR the script keeps using further keys that it has not declared: pass them in KEYS. In large collections, it \
-                 must use fewer members that depend on each other",
-            ));
+            return Err(Error::new(format_args!(
+                "the script keeps using further keys that it has not declared, or further pages of large collections, after \
+                 {DISCOVERY_ATTEMPTS_MAX} runs or {DISCOVERY_TIME_MAX:?} of CPU time: pass the keys in KEYS, and read many \
+                 members with one command, such as HMGET"
+            )));
         }
         Ok((self.used.into_iter().chain(self.pages.keys).collect(), scope))
     }
