@@ -11,6 +11,8 @@ use serde::de::DeserializeOwned;
 
 /// Initial buffer capacity, enough for most messages and rows.
 pub(crate) const USUAL_BYTES: usize = 256;
+/// The longest encoding of a 64-bit number.
+const VARINT_BYTES_MAX: usize = 10;
 
 /// The output buffer, as a postcard flavour.
 struct Buffer(Vec<u8>);
@@ -26,9 +28,12 @@ impl Flavor for Buffer {
 
     #[inline]
     fn try_extend(&mut self, bytes: &[u8]) -> postcard::Result<()> {
-        if let [byte] = bytes {
-            // Most numbers and lengths are one byte, for which a `memcpy` call is slow.
-            return self.try_push(*byte);
+        if bytes.len() <= VARINT_BYTES_MAX {
+            // A number was just written byte by byte, and `memcpy` would stall on reading it as a word.
+            for byte in bytes {
+                self.0.push(*byte);
+            }
+            return Ok(());
         }
         if bytes.len() > USUAL_BYTES {
             // Reserve extra space, so that the fields after a large value do not cause it to be copied again.
