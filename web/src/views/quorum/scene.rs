@@ -6,7 +6,7 @@ use quorate_core::time::Time;
 use quorate_core::view::{OperationView, OutcomeView};
 
 use super::holdings::{Holdings, is_local};
-use super::messages::{self, Request};
+use super::messages::{self, Purpose, Request};
 use super::sets::{Progress, QuorumSet, is_write};
 use crate::model::Model;
 use crate::model::freshness::Sight;
@@ -105,9 +105,13 @@ impl<'a> Scene<'a> {
         (n, needed(self.read.as_ref(), defaults.r.get()), needed(self.write.as_ref(), defaults.w.get()))
     }
 
-    /// Returns the coordinator of the last operation.
+    /// Returns the coordinator of the last operation: the node that has counted a vote, or else sent its write.
     pub(super) fn coordinator(&self) -> Option<&'a NodeId> {
-        self.operations.first()?.coordinator.as_ref()
+        let operation = self.operations.first()?;
+        let is_its_write =
+            |request: &&Request<'a>| request.purpose == Purpose::Write && request.arrow.sent_at >= operation.started_at;
+        let sender = || self.requests.iter().find(is_its_write).filter(|_| is_write(operation));
+        operation.coordinator.as_ref().or_else(|| Some(sender()?.from))
     }
 
     /// Returns true if the node is no owner, but takes the place of one.
