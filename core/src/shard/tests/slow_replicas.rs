@@ -8,8 +8,8 @@ fn timed(cluster: &mut Cluster, at: &str, request: Request) -> (String, u128) {
     let begun = cluster.now;
     let reply = cluster.send_request(at, request);
     let took = cluster.now.since(begun);
-    // The late responses arrive meanwhile.
-    cluster.run(600);
+    // The late responses arrive meanwhile. A test's requests all fall within the time for which latencies are remembered.
+    cluster.run(400);
     (describe(&reply), took.as_millis())
 }
 
@@ -25,7 +25,7 @@ fn a_lone_write_waits_only_for_an_owner_that_has_recently_been_almost_as_fast() 
         let (mut cluster, key) = start(&["a", "b", "c"]);
         timed(&mut cluster, "a", put(&key, "1"));
         cluster.distant = Some((node("c"), delay));
-        for _ in 0..3 {
+        for _ in 0..5 {
             assert!(timed(&mut cluster, "a", put(&key, "1")).1 <= 6, "{delay:?}");
         }
         assert_eq!(timed(&mut cluster, "a", put(&key, "1")), (result.into(), ms), "{delay:?}");
