@@ -21,11 +21,15 @@ pub fn cpu_time(ids: &[u32]) -> io::Result<Duration> {
     Ok(TICK.mul_f64(ticks as f64))
 }
 
-/// Sums fields 14 and 15 of the stat line; see proc(5). Field 2, the program's name, may contain spaces and
-/// parentheses.
 fn ticks_of(stat: &str) -> Option<u64> {
+    user_and_system_ticks(stat, 14)
+}
+
+/// Sums a field of the stat line and the next one, numbered as in proc(5). Field 2, the program's name, may contain
+/// spaces and parentheses.
+fn user_and_system_ticks(stat: &str, user_field: usize) -> Option<u64> {
     let (_, behind_name) = stat.rsplit_once(") ")?;
-    let mut fields = behind_name.split(' ').skip(11);
+    let mut fields = behind_name.split(' ').skip(user_field - 3);
     let mut next = || fields.next()?.parse::<u64>().ok();
     Some(next()? + next()?)
 }
@@ -36,10 +40,8 @@ pub fn children_cpu_time() -> io::Result<Duration> {
     Ok(TICK.mul_f64(ticks as f64))
 }
 
-/// Sums fields 16 and 17 of the stat line.
 fn children_ticks_of(stat: &str) -> Option<u64> {
-    let (_, behind_name) = stat.rsplit_once(") ")?;
-    behind_name.split(' ').skip(13).take(2).map(|field| field.parse::<u64>().ok()).sum()
+    user_and_system_ticks(stat, 16)
 }
 
 /// Returns the bytes that these processes have read from files, whether the disk or the page cache had them. This is
