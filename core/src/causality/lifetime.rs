@@ -507,6 +507,9 @@ impl SiblingSet {
     /// Returns `true` if the key was written and only tombstones are live.
     #[must_use]
     pub fn is_deleted(&self) -> bool {
+        if !self.has_parts() {
+            return !self.is_empty() && self.live.values().all(|version| version.value == Content::Deleted);
+        }
         !self.has_entries() && self.lifetime() == Some(Lifetime::Over)
     }
 

@@ -187,6 +187,28 @@ impl SiblingSet {
     /// # Errors
     /// Returns [`SetLimit`] if the result would exceed a limit. The set is unchanged.
     pub fn merge(&mut self, other: &Self) -> Result<bool, SetLimit> {
+        if self.is_replaced_by(other) {
+            self.clone_from(other);
+            return Ok(true);
+        }
+        self.merge_parts(other)
+    }
+
+    /// Returns true in the usual case of an overwrite: `other` has only new versions, and supersedes all of these.
+    fn is_replaced_by(&self, other: &Self) -> bool {
+        // Without idempotency keys, a superseded version leaves no record.
+        let is_plain = |set: &Self| set.past.is_empty() && set.live.values().all(|version| version.request.is_none());
+        // Any other is rejected.
+        let is_within_limits = other.len() <= limits::SIBLINGS_WIRE_MAX && other.known.len() <= limits::ACTORS_MAX;
+        !other.is_empty()
+            && is_within_limits
+            && other.live.keys().all(|dot| !self.known.covers(dot))
+            && other.known.descends(&self.known)
+            && is_plain(self)
+            && is_plain(other)
+    }
+
+    fn merge_parts(&mut self, other: &Self) -> Result<bool, SetLimit> {
         // All limits are checked before the first change, because a partial merge could drop a version without its
         // successor.
         if self.known.len() + other.known.len() > limits::ACTORS_MAX {
@@ -669,6 +691,19 @@ mod tests {
             prop_assert_eq!(merged(&merged(&a, &b), &c), merged(&a, &merged(&b, &c)));
             prop_assert_eq!(merged(&a, &a), a.clone());
             prop_assert_eq!(merged(&merged(&a, &b), &b), merged(&a, &b));
+        }
+
+        #[test]
+        fn the_shortcut_for_an_overwrite_agrees_with_the_general_merge(held in any_set(), other in any_set()) {
+            // Few arbitrary sets replace each other, so this one gets the history of both and a new version.
+            let mut written = SiblingSet { known: merged(&held, &other).known, ..SiblingSet::new() };
+            written.known.insert(dot(A, 20));
+            written.live.insert(dot(A, 20), version(1, Some("new")));
+            for incoming in [other, written] {
+                let mut general = held.clone();
+                general.merge_parts(&incoming).expect("few dot ranges");
+                prop_assert_eq!(merged(&held, &incoming), general);
+            }
         }
 
         #[test]
