@@ -1,10 +1,10 @@
-//! Calls that may wait for a disk or a lock, in code that can run on a connection thread.
+//! Calls that may wait for a disk or a lock, in code that can run on an event loop.
 
 use std::time::Duration;
 
 use tokio::runtime::{Builder, Handle, RuntimeFlavor};
 
-/// Stalled reads can occupy 64 threads for each shard, and a connection thread that blocks needs one more.
+/// Stalled reads can occupy 64 threads for each shard, and an event loop that blocks needs one more.
 const THREADS_MAX: usize = 8_192;
 /// Tokio wakes its idle threads in turn, so under a steady load none would be idle for the default of 10 s. The pool
 /// would keep its largest size, and each thread a heap of some megabytes.
@@ -18,13 +18,13 @@ pub fn runtime_builder() -> Builder {
 }
 
 /// Returns true inside a runtime that can move its tasks to another thread.
-pub fn is_supported() -> bool {
+pub(crate) fn is_on_event_loop() -> bool {
     Handle::try_current().is_ok_and(|runtime| runtime.runtime_flavor() == RuntimeFlavor::MultiThread)
 }
 
-/// Runs `work`. On a connection thread, another thread serves the connections meanwhile.
+/// Runs `work`. On an event loop, another thread runs the loop meanwhile.
 pub fn blocking<T>(work: impl FnOnce() -> T) -> T {
-    if is_supported() { tokio::task::block_in_place(work) } else { work() }
+    if is_on_event_loop() { tokio::task::block_in_place(work) } else { work() }
 }
 
 #[cfg(test)]

@@ -171,6 +171,7 @@ impl Disk {
     }
 
     /// Returns whether writes are being slowed down so that reclamation can keep up.
+    #[cfg(test)]
     pub(super) fn is_throttled(&self) -> bool {
         self.reclaiming.is_throttled()
     }
@@ -196,16 +197,13 @@ impl Disk {
     /// Blocks until everything applied before the call has reached the configured durability. Batches that must survive
     /// a power failure are fsynced in every durability mode.
     pub(super) fn settle(&self) -> Result<(), StorageError> {
+        // Renews the cached value, so that no event loop has to. A writer will meet any error itself.
+        let _ = self.free_bytes();
         if self.durability == Durability::Sync || self.barrier.needs_sync() { self.sync() } else { self.flush() }
     }
 
     fn flush(&self) -> Result<(), StorageError> {
         self.barrier.flush(|| self.engine.flush())
-    }
-
-    /// Like [`Self::settle`], but returns false instead of waiting for an fsync.
-    pub(super) fn try_settle(&self) -> Result<bool, StorageError> {
-        Ok(self.durability != Durability::Sync && !self.barrier.needs_sync() && self.engine.try_flush()?)
     }
 
     pub(super) fn defer_flushes(&self) {

@@ -249,11 +249,6 @@ impl Store {
         self.disk().map_or(Ok(()), Disk::sync)
     }
 
-    /// Like [`Self::settle`], but does nothing and returns false if that could wait for an fsync.
-    pub fn try_settle(&self) -> Result<bool, StorageError> {
-        self.disk().map_or(Ok(true), Disk::try_settle)
-    }
-
     /// Returns true if many applied bytes wait for [`Self::settle`].
     pub fn has_backlog(&self) -> bool {
         self.disk().is_some_and(|disk| disk.engine.has_backlog())
@@ -266,8 +261,8 @@ impl Store {
     }
 
     /// Returns whether free space is so short that writes are being slowed down.
-    #[must_use]
-    pub fn is_throttled(&self) -> bool {
+    #[cfg(test)]
+    fn is_throttled(&self) -> bool {
         self.disk().is_some_and(Disk::is_throttled)
     }
 

@@ -58,6 +58,7 @@ impl Reclaimer {
         self.update(|schedule| schedule.wrote(now, usage));
     }
 
+    #[cfg(test)]
     pub(super) fn is_throttled(&self) -> bool {
         locked(&self.schedule).is_throttled()
     }
@@ -70,9 +71,9 @@ impl Reclaimer {
     /// Changes the schedule, and wakes the thread if that moves the next run.
     fn update<T>(&self, change: impl FnOnce(&mut Schedule) -> T) -> T {
         let schedule = &mut *locked(&self.schedule);
-        let due = schedule.due();
+        let pause = schedule.pause();
         let result = change(schedule);
-        if schedule.due() != due {
+        if schedule.pause() != pause {
             self.thread.0.unpark();
         }
         result

@@ -136,14 +136,18 @@ impl Schedule {
 
     /// Returns the time of the next run, if one is needed.
     pub(super) fn due(&self) -> Option<Instant> {
+        self.pause().map(|pause| self.ended + pause)
+    }
+
+    /// Returns the time between the last run and the next, if one is needed.
+    pub(super) fn pause(&self) -> Option<Duration> {
         let is_urgent = self.backlog.as_ref()?.are_most_removed || self.measured < HEADROOM_MIN;
-        let pause = match is_urgent {
+        Some(match is_urgent {
             _ if self.has_written_enough() => Duration::ZERO,
             true if self.has_failed => SHORT_PAUSE_MAX,
             true => (self.took * 10).clamp(SHORT_PAUSE_MIN, SHORT_PAUSE_MAX),
             false => (self.took * 100).max(PAUSE),
-        };
-        Some(self.ended + pause)
+        })
     }
 
     /// Starts a run. Returns whether most objects have been removed.

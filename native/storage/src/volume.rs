@@ -5,23 +5,24 @@ use std::fs::File;
 use std::io;
 use std::os::unix::fs::FileExt as _;
 use std::path::{Path, PathBuf};
-use std::sync::{Mutex, OnceLock};
+use std::sync::{OnceLock, PoisonError, RwLock};
 use std::time::{Duration, Instant};
 
 use quorate_core::storage::StorageError;
 
 use super::bits::wide;
 use super::engine::is_media_error;
-use super::locked;
 use crate::StoreMeters;
-use crate::blocking::blocking;
+use crate::blocking::{blocking, is_on_event_loop};
 
 /// The free space that merges, compactions and sweeps must leave unused.
 const MARGIN_BYTES: u64 = 32 * 1_024 * 1_024;
-/// With this much free space, the result is cached for [`AMPLE_FOR`]: the node cannot write that much in that time.
+/// The free space is cached for [`AMPLE_FOR`] per this many bytes of it: the node cannot write that much in that time.
 const AMPLE_BYTES: u64 = 2 * 1_024 * 1_024 * 1_024;
 /// See [`AMPLE_BYTES`].
 const AMPLE_FOR: Duration = Duration::from_millis(20);
+/// The longest time for which it is cached.
+const CACHED_FOR_MAX: Duration = Duration::from_secs(1);
 /// The granularity of a disk's read errors.
 const SECTOR_BYTES: usize = 4_096;
 
@@ -101,17 +102,33 @@ pub(super) fn free_bytes_of(directory: &Path) -> FreeBytes {
     })
 }
 
-/// Caches the result of `query` for [`AMPLE_FOR`] while there is ample free space.
+/// Caches the result of `query` while there is ample free space.
 fn cached(query: impl Fn() -> Result<u64, StorageError> + Send + Sync + 'static) -> FreeBytes {
-    let seen = Mutex::new(None);
+    let seen = RwLock::new(None);
     Box::new(move || {
-        let last = *locked(&seen);
-        match last {
-            Some((at, bytes)) if bytes >= AMPLE_BYTES && Instant::elapsed(&at) < AMPLE_FOR => Ok(bytes),
-            // A network file system may take long to respond.
-            _ => blocking(&query).inspect(|bytes| *locked(&seen) = Some((Instant::now(), *bytes))),
+        let now = Instant::now();
+        let last = *seen.read().unwrap_or_else(PoisonError::into_inner);
+        // A network file system may take long to respond, so an event loop would have to change threads. Other threads
+        // spare it that by renewing the result early.
+        if let Some(Reading { bytes, renew_at, expires_at }) = last
+            && (now < renew_at || now < expires_at && is_on_event_loop())
+        {
+            return Ok(bytes);
         }
+        let bytes = blocking(&query)?;
+        let lifetime = CACHED_FOR_MAX.min(AMPLE_FOR * u32::try_from(bytes / AMPLE_BYTES).unwrap_or(u32::MAX));
+        let reading = Reading { bytes, renew_at: now + lifetime / 2, expires_at: now + lifetime };
+        *seen.write().unwrap_or_else(PoisonError::into_inner) = Some(reading);
+        Ok(bytes)
     })
+}
+
+/// A cached amount of free space.
+#[derive(Clone, Copy)]
+struct Reading {
+    bytes: u64,
+    renew_at: Instant,
+    expires_at: Instant,
 }
 
 /// Reads a whole file. Bad sectors are read as zeros, which then fail their checksums.
@@ -151,7 +168,7 @@ mod tests {
             }
             let queries = queries.load(Ordering::SeqCst);
             assert!(
-                queries == queries_expected || began.elapsed() >= AMPLE_FOR && queries <= 3,
+                queries == queries_expected || began.elapsed() >= AMPLE_FOR / 2 && queries <= 3,
                 "{queries} for {bytes}"
             );
         }
