@@ -48,6 +48,7 @@ pub mod node;
 pub mod outage;
 pub mod planted;
 pub mod prefetch;
+mod queue_map;
 pub mod raft;
 pub mod redis_key;
 pub mod request;

@@ -252,7 +252,7 @@ pub enum ShardMessage {
         /// The number of times that it has been forwarded.
         hops: u8,
         /// The client's request.
-        body: Request,
+        body: Box<Request>,
         /// Set for a retry under the same id.
         is_retransmission: bool,
         /// Set if the request needs a quorum in every region.

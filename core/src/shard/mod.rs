@@ -115,6 +115,19 @@ impl<S: Storage> Shard<S> {
     /// # Panics
     /// If the outputs of the previous step were not drained, or time goes backwards.
     pub fn step(&mut self, now: Time, input: Input) -> Outputs<'_, Output> {
+        self.handle(now, input);
+        self.run_timers(now);
+        self.context.effects.outputs()
+    }
+
+    /// Like [`Self::step`], but leaves the timers to the next call of that, which must follow without waiting. It saves
+    /// work when many inputs arrive together.
+    pub fn step_in_turn(&mut self, now: Time, input: Input) -> Outputs<'_, Output> {
+        self.handle(now, input);
+        self.context.effects.outputs()
+    }
+
+    fn handle(&mut self, now: Time, input: Input) {
         self.context.effects.begin(now);
         match input {
             Input::Message { from, envelope } => self.on_message(&from, envelope),
@@ -136,12 +149,11 @@ impl<S: Storage> Shard<S> {
             Input::Control(event) => self.on_control(event.0),
             Input::Stop => self.context.close_leases(),
         }
-        self.end_step(now)
-    }
-
-    fn end_step(&mut self, now: Time) -> Outputs<'_, Output> {
         self.run_tasks();
         self.serve_next_query();
+    }
+
+    fn run_timers(&mut self, now: Time) {
         self.context.effects.clear_cause();
         self.requests.on_time(&mut self.context);
         self.listings.on_time(&mut self.context);
@@ -154,7 +166,6 @@ impl<S: Storage> Shard<S> {
             jobs_due = self.jobs.due(&self.context);
         }
         self.schedule_wake(jobs_due);
-        self.context.effects.outputs()
     }
 
     fn on_message(&mut self, from: &NodeId, envelope: Envelope) {
@@ -265,7 +276,7 @@ impl<S: Storage> Shard<S> {
             ShardMessage::Forward { request, hops, body, is_retransmission, in_all_regions, grant } => {
                 let grant = grant.map(|grant| *grant);
                 let header = ForwardHeader { request, hops, is_retransmission, in_all_regions, grant };
-                self.requests.on_forward(context, from, header, body);
+                self.requests.on_forward(context, from, header, *body);
             }
             ShardMessage::RenewLease(renewal) => {
                 let left = self.requests.renew_lease(renewal.request, context.effects.now);
@@ -341,7 +352,7 @@ impl<S: Storage> Shard<S> {
         self.context.durable(upto);
         while let Some((cause, then)) = self.context.next_durable() {
             self.context.effects.cause = cause;
-            match then {
+            match *then {
                 Deferred::Send { to, slice, message } => self.context.send(to, slice, message),
                 Deferred::OwnResponse { request, result } => self.on_own_response(request, result),
                 Deferred::Leased { slice, upto } => {

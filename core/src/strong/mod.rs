@@ -50,6 +50,7 @@ pub use self::state_machine::model;
 pub use self::status::{KnownLeadership, RaftMemberStatus, StrongStatus};
 use crate::effects::Outputs;
 use crate::lease::Grant;
+use crate::message::Lane;
 use crate::node::StartError;
 use crate::prefetch::{POLL_INTERVAL, Prefetch, Prefetcher};
 use crate::raft::RaftSettings;
@@ -146,6 +147,24 @@ impl<S: Storage> Strong<S> {
             result = self.process_ready();
         }
         if let Err(error) = result {
+            self.context.effects.push(Output::Failed(error));
+        }
+        self.context.effects.outputs()
+    }
+
+    /// Like [`Self::step`], but [`Input::Timer`] must follow without waiting. A request or a response changes nothing in
+    /// Raft until then, so it skips the search for entries to save and to apply.
+    pub fn step_in_turn(&mut self, now: Time, input: Input) -> Outputs<'_, Output> {
+        let is_for_requests = match &input {
+            Input::Request { .. } => true,
+            Input::Message { envelope, .. } => envelope.message.lane() == Lane::Strong,
+            _ => false,
+        };
+        if !is_for_requests {
+            return self.step(now, input);
+        }
+        self.context.effects.begin(now);
+        if let Err(error) = self.handle(input) {
             self.context.effects.push(Output::Failed(error));
         }
         self.context.effects.outputs()

@@ -146,7 +146,7 @@ fn downgrade(slice: Slice, message: &ShardMessage) -> Option<ShardMessage> {
 
 /// Decodes a forwarded request in the old form, which is too short for the new one.
 pub(super) fn decode_forward(bytes: &[u8]) -> Option<Envelope> {
-    let OldForward::<Request> { head, variant, request, hops: count, body } = decode_all(bytes)?;
+    let OldForward::<Box<Request>> { head, variant, request, hops: count, body } = decode_all(bytes)?;
     let ((cluster, cause, trace, Addressee::Shard(slice)), FORWARD) = (head, variant) else { return None };
     let hops = count & !ALL_REGIONS;
     let forward = ShardMessage::Forward {

@@ -116,7 +116,7 @@ impl Jobs {
             self.feed_schedule.due(context),
             self.feed_trim.due(context),
         ];
-        times.into_iter().flatten().min()
+        times.iter().flatten().min().copied()
     }
 
     /// Runs all work that is due. A job cannot rely on being called before the time that its `due` returns.

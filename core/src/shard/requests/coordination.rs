@@ -73,7 +73,7 @@ pub(super) struct Coordination {
     /// The fallbacks that responded to the read before a write.
     pub(super) read_fallbacks: Vec<FallbackNode>,
     /// The changes that share the rounds of this one, or the puts that will replace it.
-    pub(super) combined: Vec<CombinedChange>,
+    pub(super) combined: Vec<CombinedWrite>,
     /// The puts that this one has replaced before they were stored.
     pub(super) overwritten: Vec<Overwritten>,
     /// The result of this change and of each combined one, once they are applied.
@@ -95,7 +95,7 @@ pub(super) enum Confirmation {
 
 /// A change or put that another request coordinates.
 #[derive(Clone, Debug)]
-pub(super) struct CombinedChange {
+pub(super) struct CombinedWrite {
     pub(super) origin: Origin,
     pub(super) lease: Lease,
     pub(super) request: Request,

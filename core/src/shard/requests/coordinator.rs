@@ -252,7 +252,7 @@ impl<S: Storage> Coordinator<'_, S> {
         // A timer that has just fired was removed, so reinsert it even if the time is unchanged.
         if due != before || due <= now {
             self.shared.timers.remove(&(before, operation.id));
-            self.shared.timers.insert((due, operation.id));
+            self.shared.timers.insert((due, operation.id), ());
         }
     }
 

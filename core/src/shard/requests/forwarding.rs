@@ -16,7 +16,7 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use core::time::Duration;
 
-use super::coordination::{CombinedChange, Coordination, Forwarded, Origin, Purpose, Stage};
+use super::coordination::{CombinedWrite, Coordination, Forwarded, Origin, Purpose, Stage};
 use super::coordinator::Coordinator;
 use super::forwarded_writes::{Arrival, Idempotence, Lookup};
 use super::quorum::Reach;
@@ -68,7 +68,7 @@ impl<S: Storage> Coordinator<'_, S> {
     pub(super) fn forward_with_combined(&mut self) {
         self.dequeue();
         self.operation.applied.clear();
-        for CombinedChange { origin, lease, request, cause } in core::mem::take(&mut self.operation.combined) {
+        for CombinedWrite { origin, lease, request, cause } in core::mem::take(&mut self.operation.combined) {
             let id = self.context.next_request_id();
             let change = Coordination::new(id, origin, lease, request, cause, self.operation.deadline);
             self.shared.to_forward.push(Coordination { reach: self.operation.reach, ..change });
@@ -136,7 +136,7 @@ impl<S: Storage> Coordinator<'_, S> {
             true => operation.lease.grant(&self.routing.me, operation.id, now, self.context.wall_now()),
             false => None,
         };
-        let mut body = operation.request.clone();
+        let mut body = Box::new(operation.request.clone());
         body.timeout = Some(operation.deadline.since(now).max(Duration::from_millis(1)));
         let trace = body.trace;
         let grant = grant.map(Box::new);

@@ -6,7 +6,7 @@ use core::time::Duration;
 use core::{iter, mem};
 
 use super::Requests;
-use super::coordination::{CombinedChange, Coordination, Origin, Purpose, Renewing, Stage};
+use super::coordination::{CombinedWrite, Coordination, Origin, Purpose, Renewing, Stage};
 use super::coordinator::Coordinator;
 use crate::causality::{SiblingSet, VersionVector};
 use crate::error::RequestError;
@@ -29,8 +29,8 @@ impl Coordination {
     }
 
     /// Lets a combined change take the place of this request, and returns the one that had it.
-    pub(super) fn exchange(&mut self, change: CombinedChange) -> CombinedChange {
-        CombinedChange {
+    pub(super) fn exchange(&mut self, change: CombinedWrite) -> CombinedWrite {
+        CombinedWrite {
             origin: mem::replace(&mut self.origin, change.origin),
             lease: mem::replace(&mut self.lease, change.lease),
             request: mem::replace(&mut self.request, change.request),
@@ -169,7 +169,7 @@ impl<S: Storage> Coordinator<'_, S> {
             let next = operation.combined.remove(0);
             dropped.push(operation.exchange(next));
         }
-        for CombinedChange { origin, request, cause, .. } in dropped {
+        for CombinedWrite { origin, request, cause, .. } in dropped {
             self.context.effects.cause = cause;
             self.shared.reply(self.context, &origin, request.kind(), &request.key, Err(RequestError::Abandoned));
         }

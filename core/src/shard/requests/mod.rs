@@ -29,11 +29,10 @@ mod slow_replicas;
 pub(super) use self::outcome::READ_REPAIR_WINDOW;
 
 use alloc::boxed::Box;
-use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 use core::mem;
 
-use self::coordination::{CombinedChange, Coordination, Origin, Stage};
+use self::coordination::{CombinedWrite, Coordination, Origin, Stage};
 use self::coordinator::Coordinator;
 pub(super) use self::forwarding::ForwardHeader;
 use self::quorum::KeyRouting;
@@ -48,6 +47,7 @@ use crate::lease::Lease;
 use crate::limits;
 use crate::message::{Rejection, ReplicaResponse};
 use crate::planted::planted;
+use crate::queue_map::QueueMap;
 use crate::request::{Operation, Reply, Request};
 use crate::sorted::SortedSet;
 use crate::storage::Storage;
@@ -56,7 +56,7 @@ use crate::time::Time;
 /// All in-flight requests.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Requests {
-    operations: BTreeMap<RequestId, Box<Coordination>>,
+    operations: QueueMap<RequestId, Box<Coordination>>,
     shared: SharedState,
 }
 
@@ -69,7 +69,7 @@ impl Requests {
 
     /// Returns the earliest timer.
     pub(super) fn due(&self) -> Option<Time> {
-        self.shared.timers.first().map(|(at, _)| *at)
+        self.shared.timers.first().map(|(at, _)| at)
     }
 
     /// Starts accepting forwarded requests. Called once the process has its first layout.
@@ -154,7 +154,7 @@ impl Requests {
     fn free_capacity<S: Storage>(&mut self, context: &mut Context<S>, value_bytes: u64) {
         let cause = context.effects.cause;
         while !self.has_capacity(value_bytes)
-            && let Some(&id) = self.shared.replied.first()
+            && let Some(id) = self.shared.replied.first()
         {
             self.with_coordinator(context, id, |coordinator| coordinator.close_and_read_repair());
         }
@@ -215,7 +215,7 @@ impl Requests {
         mut work: impl FnMut(&mut Coordinator<'_, S>),
     ) {
         let selected = self.operations.iter().filter(|(_, operation)| is_selected(operation));
-        let ids: Vec<RequestId> = selected.map(|(id, _)| *id).collect();
+        let ids: Vec<RequestId> = selected.map(|(id, _)| id).collect();
         for id in ids {
             self.with_coordinator(context, id, |coordinator| {
                 coordinator.context.effects.cause = coordinator.operation.cause;
@@ -226,10 +226,10 @@ impl Requests {
 
     /// Runs the timers that are due.
     pub(super) fn on_time<S: Storage>(&mut self, context: &mut Context<S>) {
-        while let Some(&(due, id)) = self.shared.timers.first()
+        while let Some((due, id)) = self.shared.timers.first()
             && due <= context.effects.now
         {
-            self.shared.timers.pop_first();
+            self.shared.timers.remove(&(due, id));
             self.with_coordinator(context, id, |coordinator| coordinator.on_due());
         }
     }
@@ -265,7 +265,7 @@ impl Requests {
             self.shared.withdraw_second(&next);
             let head = self.operations.get_mut(&id).expect("it was just found");
             head.value_bytes += next.value_bytes;
-            head.combined.push(CombinedChange {
+            head.combined.push(CombinedWrite {
                 origin: next.origin,
                 lease: next.lease,
                 request: next.request,

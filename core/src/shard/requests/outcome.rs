@@ -60,7 +60,7 @@ impl<S: Storage> Coordinator<'_, S> {
             written = written.or_else(|| round.set_of(round.voters().first()?).cloned())
         );
         let set = written.unwrap_or_else(|| round.merged());
-        self.shared.replied.insert(self.operation.id);
+        self.shared.replied.insert(self.operation.id, ());
         self.operation.deadline = until;
         if !lingered {
             self.note_quorum();

@@ -7,7 +7,7 @@
 use alloc::vec::Vec;
 use core::mem;
 
-use super::coordination::{CombinedChange, Overwritten};
+use super::coordination::{CombinedWrite, Overwritten};
 use super::coordinator::Coordinator;
 use crate::causality::{Dot, FreshDot, SiblingSet, UpdateError, VersionVector};
 use crate::request::{Reply, Success};
@@ -27,7 +27,7 @@ impl<S: Storage> Coordinator<'_, S> {
         for fresh in dots {
             let (view, context) = self.writer_view(set.clone(), &set.context_of(last));
             let next = self.operation.combined.remove(0);
-            let CombinedChange { origin, cause, .. } = self.operation.exchange(next);
+            let CombinedWrite { origin, cause, .. } = self.operation.exchange(next);
             self.operation.overwritten.push(Overwritten { origin, cause, set: view, context });
             replaces.insert(last);
             let version = self.new_version(set, &replaces);
@@ -52,7 +52,7 @@ impl<S: Storage> Coordinator<'_, S> {
             let reply = reply.clone().map(|success| Success { set, context, ..success });
             self.shared.reply(self.context, &origin, request.kind(), &request.key, reply);
         }
-        for CombinedChange { origin, cause, .. } in mem::take(&mut operation.combined) {
+        for CombinedWrite { origin, cause, .. } in mem::take(&mut operation.combined) {
             assert!(reply.is_err(), "a put without a dot has not succeeded");
             self.context.effects.cause = cause;
             self.shared.reply(self.context, &origin, request.kind(), &request.key, reply.clone());

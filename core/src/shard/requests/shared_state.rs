@@ -1,7 +1,7 @@
 //! State shared by all requests of a shard: timers, per-key write queues, round ids and peer latencies.
 
 use alloc::boxed::Box;
-use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
+use alloc::collections::{BTreeMap, VecDeque};
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 
@@ -19,6 +19,7 @@ use crate::id::{Key, NodeId, RequestId};
 use crate::lease::Renewals;
 use crate::limits;
 use crate::message::ShardMessage;
+use crate::queue_map::{QueueMap, QueueSet};
 use crate::request::{Operation, Reply, Request};
 use crate::shard::interface::Output;
 use crate::shard::store::Context;
@@ -31,14 +32,14 @@ use crate::time::Time;
 #[derive(Clone, Debug, Default)]
 pub(super) struct SharedState {
     /// Requests that have been replied to and only wait for late responses.
-    pub(super) replied: BTreeSet<RequestId>,
+    pub(super) replied: QueueSet<RequestId>,
     /// The value bytes held by all requests.
     pub(super) value_bytes: u64,
-    pub(super) timers: BTreeSet<(Time, RequestId)>,
+    pub(super) timers: QueueSet<(Time, RequestId)>,
     /// The number of reads started under load since one of them last queried all owners.
     pub(super) busy_reads: u8,
     /// The request of each round.
-    pub(super) rounds: BTreeMap<RequestId, RequestId>,
+    pub(super) rounds: QueueMap<RequestId, RequestId>,
     /// The queue of serialised writes for each key. The head is the active one. Those for all regions have their own
     /// queues, so that no local write waits for another region.
     write_queues: [BTreeMap<Key, VecDeque<RequestId>>; 2],
@@ -96,7 +97,7 @@ impl SharedState {
 
     /// Registers a new request.
     pub(super) fn open(&mut self, operation: &Coordination) {
-        self.timers.insert((operation.due, operation.id));
+        self.timers.insert((operation.due, operation.id), ());
         self.value_bytes += operation.value_bytes;
     }
 

@@ -1,6 +1,7 @@
 //! The durability barrier: responses and marks that depend on a batch wait here until it is durable. The barrier only
 //! releases them; the caller executes them.
 
+use alloc::boxed::Box;
 use alloc::collections::BTreeMap;
 use alloc::collections::btree_map::OccupiedEntry;
 use core::ops::Bound;
@@ -33,7 +34,7 @@ pub(in crate::shard) enum Deferred {
 pub(super) struct Barrier {
     /// By batch, and then in order of arrival. A response to a repeated request waits for an old batch, so a queue
     /// would make an overloaded replica ever slower.
-    waiting: BTreeMap<(Seq, u64), (Option<EventId>, Deferred)>,
+    waiting: BTreeMap<(Seq, u64), (Option<EventId>, Box<Deferred>)>,
     arrivals: u64,
     /// The last batch that wrote each row, if that batch is not durable yet.
     rows: BTreeMap<RowHash, Seq>,
@@ -91,17 +92,17 @@ impl Barrier {
     pub(super) fn defer(&mut self, seq: Seq, cause: Option<EventId>, action: Deferred) {
         assert!(seq > self.durable, "the batch is durable already");
         self.arrivals += 1;
-        self.waiting.insert((seq, self.arrivals), (cause, action));
+        self.waiting.insert((seq, self.arrivals), (cause, Box::new(action)));
     }
 
     /// Drops the actions that would mark slices as synced.
     pub(super) fn forget_synced(&mut self) {
-        self.waiting.retain(|_, (_, action)| !matches!(action, Deferred::Synced { .. }));
+        self.waiting.retain(|_, (_, action)| !matches!(**action, Deferred::Synced { .. }));
     }
 
     /// Drops the actions that would extend leases.
     pub(super) fn forget_leases(&mut self) {
-        self.waiting.retain(|_, (_, action)| !matches!(action, Deferred::Leased { .. }));
+        self.waiting.retain(|_, (_, action)| !matches!(**action, Deferred::Leased { .. }));
     }
 
     /// Records that all batches up to `upto` are durable.
@@ -111,7 +112,7 @@ impl Barrier {
     }
 
     /// Pops the next action whose batch is durable, in batch order and then insertion order.
-    pub(super) fn pop_ready(&mut self) -> Option<(Option<EventId>, Deferred)> {
+    pub(super) fn pop_ready(&mut self) -> Option<(Option<EventId>, Box<Deferred>)> {
         self.waiting.first_entry().filter(|first| first.key().0 <= self.durable).map(OccupiedEntry::remove)
     }
 }

@@ -2,6 +2,7 @@
 //! reads or writes rows; the others go through it for objects, hints, marks and dots. State that only jobs use belongs
 //! to those jobs.
 
+use alloc::boxed::Box;
 use alloc::collections::{BTreeMap, VecDeque};
 use alloc::string::String;
 use alloc::string::ToString;
@@ -260,7 +261,7 @@ impl<S: Storage> Context<S> {
     }
 
     /// Pops the next deferred action whose batch has become durable.
-    pub(in crate::shard) fn next_durable(&mut self) -> Option<(Option<EventId>, Deferred)> {
+    pub(in crate::shard) fn next_durable(&mut self) -> Option<(Option<EventId>, Box<Deferred>)> {
         self.barrier.pop_ready()
     }
 

@@ -77,7 +77,7 @@ fn a_forwarded_write_is_not_forwarded_again_by_a_restarted_node() {
         let forward = ShardMessage::Forward {
             request: RequestId(70),
             hops: 1,
-            body: put(&key, "1"),
+            body: put(&key, "1").into(),
             is_retransmission,
             in_all_regions: false,
             grant: None,

@@ -1,7 +1,7 @@
 //! The table of requests in flight, with their states, timeouts and attempts.
 
 use alloc::boxed::Box;
-use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 use core::time::Duration;
 
@@ -12,6 +12,7 @@ use crate::id::Token;
 use crate::lease::Lease;
 use crate::limits;
 use crate::planted::{Planted, planted};
+use crate::queue_map::{QueueMap, QueueSet};
 use crate::raft::RaftSettings;
 use crate::raft::{Index, LogId, Term};
 use crate::storage::StorageError;
@@ -41,8 +42,8 @@ const WATCH_REPORT_AFTER: Duration = Duration::from_millis(100);
 #[derive(Clone, Debug, Default)]
 pub(in crate::strong) struct Pending {
     next: RequestNumber,
-    by_number: BTreeMap<RequestNumber, Request>,
-    until: BTreeSet<(Time, RequestNumber)>,
+    by_number: QueueMap<RequestNumber, Box<Request>>,
+    until: QueueSet<(Time, RequestNumber)>,
     /// The requests that wait for the end of the turn.
     new: Vec<RequestNumber>,
     /// The requests that wait for a leader.
@@ -78,7 +79,7 @@ impl Pending {
     }
 
     pub(super) fn get(&self, number: RequestNumber) -> Option<&Request> {
-        self.by_number.get(&number)
+        self.by_number.get(&number).map(Box::as_ref)
     }
 
     pub(super) fn watch(&self, number: RequestNumber) -> Option<&Watch> {
@@ -152,9 +153,9 @@ impl Pending {
         }
         let (until, attempts) = (now + timeout, u32::from(self.was_proposed(&caller)));
         self.forwarded.in_flight.extend(caller.origin());
-        self.until.insert((until, number));
-        self.by_number
-            .insert(number, Request { caller, lease, query, until, state: State::New, attempts, replacement: None });
+        self.until.insert((until, number), ());
+        let request = Request { caller, lease, query, until, state: State::New, attempts, replacement: None };
+        self.by_number.insert(number, Box::new(request));
         self.new.push(number);
     }
 
@@ -178,7 +179,8 @@ impl Pending {
 
     /// Records that a watch has read the history up to `upto`. It resumes there, on any node.
     pub(super) fn advance_watch(&mut self, number: RequestNumber, upto: Revision) {
-        if let Some(Request { query: StrongQuery::Watch { since, .. }, state, .. }) = self.by_number.get_mut(&number) {
+        let request = self.by_number.get_mut(&number).map(Box::as_mut);
+        if let Some(Request { query: StrongQuery::Watch { since, .. }, state, .. }) = request {
             (*since, *state) = (Some(upto), State::Watching { since: upto });
         }
     }
@@ -189,7 +191,7 @@ impl Pending {
     }
 
     /// Removes a request without responding. Returns `None` if it was already removed.
-    pub(super) fn end(&mut self, number: RequestNumber) -> Option<Request> {
+    pub(super) fn end(&mut self, number: RequestNumber) -> Option<Box<Request>> {
         let request = self.by_number.remove(&number)?;
         self.until.remove(&(request.until, number));
         self.watches.remove(&number);
@@ -246,7 +248,7 @@ impl Pending {
 
     /// Completes a request. Returns its caller, and a response that accounts for all its attempts.
     fn conclude(&mut self, number: RequestNumber, reply: StrongReply) -> Option<(Caller, StrongReply)> {
-        let Request { caller, query, state, attempts, .. } = self.end(number)?;
+        let Request { caller, query, state, attempts, .. } = *self.end(number)?;
         // The response refers to the attempt in flight, if there is one.
         let has_other_attempts = attempts > u32::from(matches!(state, State::Forwarded { .. } | State::Proposed));
         let reply = reply.map_err(|error| self.failure(&caller, &query, error, has_other_attempts));
@@ -384,7 +386,7 @@ impl Pending {
     }
 
     fn in_state(&self, is_wanted: impl Fn(&State) -> bool) -> Vec<RequestNumber> {
-        self.by_number.iter().filter(|(_, request)| is_wanted(&request.state)).map(|(number, _)| *number).collect()
+        self.by_number.iter().filter(|(_, request)| is_wanted(&request.state)).map(|(number, _)| number).collect()
     }
 
     /// Retries the forwarded requests whose retry time satisfies `is_due`. Returns false if there are none.
@@ -396,7 +398,7 @@ impl Pending {
 
     /// Returns the requests that have timed out.
     pub(in crate::strong) fn overdue(&self, now: Time) -> Vec<RequestNumber> {
-        self.until.iter().take_while(|(until, _)| *until <= now).map(|(_, number)| *number).collect()
+        self.until.iter().map_while(|((until, number), ())| (until <= now).then_some(number)).collect()
     }
 
     /// Lets a new request wait for the next dispatch.
@@ -425,7 +427,7 @@ impl Pending {
     }
 
     pub(super) fn next_timeout(&self) -> Option<Time> {
-        self.until.first().map(|(until, _)| *until)
+        self.until.first().map(|(until, _)| until)
     }
 }
 
@@ -514,7 +516,7 @@ mod tests {
             number
         });
         assert_eq!([point(1, 4), point(1, 5), point(2, 6)].map(|at| requests.applied(at)), [None, Some(kept), None]);
-        assert_eq!(requests.by_number[&lost].state, State::New);
+        assert_eq!(requests.get(lost).expect("it is open").state, State::New);
     }
 
     #[test]

@@ -76,7 +76,9 @@ impl StateMachine {
                 None => {}
             }
             if has_changed {
-                history_bytes += before.map_or(0, |stored| buffer.put(&generation.past(&key, revision), &stored));
+                if let Some(stored) = before {
+                    history_bytes += buffer.put_history(&generation.past(&key, revision), &stored, None);
+                }
                 history_bytes += key.as_bytes().len();
                 keys.push(key);
             }
@@ -88,7 +90,8 @@ impl StateMachine {
         self.progress.since_compaction += keys.len() as u64 - 1;
         self.progress.history_bytes += u64::try_from(history_bytes).expect("a length fits 64 bits");
         let row = ChangesRow { clock_ms: self.state.clock_ms, keys };
-        buffer.put_with(&generation.changes(revision), &row, self.is_bounded.then_some(&self.progress.history_bytes));
+        let suffix = self.is_bounded.then_some(&self.progress.history_bytes);
+        buffer.put_history(&generation.changes(revision), &row, suffix);
     }
 
     /// Updates the table `ends` for a key.

@@ -60,7 +60,7 @@ impl Generation {
     pub(in crate::strong) fn row(self, table: Table, parts: &[&[u8]]) -> Vec<u8> {
         let length = parts.iter().map(|part| part.len()).sum::<usize>();
         let mut key = Vec::with_capacity(PREFIX_BYTES + length);
-        key.extend(self.0.to_be_bytes());
+        key.extend_from_slice(&self.0.to_be_bytes());
         key.push(table as u8);
         parts.iter().for_each(|part| key.extend_from_slice(part));
         key

@@ -28,6 +28,8 @@ pub(super) enum Before {
 pub(super) struct WriteBuffer<'a, S> {
     pub(super) storage: &'a mut S,
     changes: BTreeMap<Bytes, Option<Bytes>>,
+    /// New rows of the history. They are never read from this buffer, so they need no index.
+    history: Vec<Change>,
     /// Shared memory for keys and rows, because allocating each separately takes longer than writing it.
     arena: BytesMut,
     /// A scratch buffer that holds the last encoded row.
@@ -41,8 +43,15 @@ impl<'a, S: Storage> WriteBuffer<'a, S> {
     /// Creates a buffer with an initial capacity of `buffer_bytes`. With `tracks_changes`, it records its changes for a
     /// snapshot in progress.
     pub(super) fn new(storage: &'a mut S, buffer_bytes: usize, tracks_changes: bool) -> Self {
-        let (changes, encoded, arena) = (BTreeMap::new(), Vec::new(), BytesMut::with_capacity(buffer_bytes));
-        Self { storage, changes, arena, encoded, written: tracks_changes.then(Vec::new), bytes: Cell::new(0) }
+        Self {
+            storage,
+            changes: BTreeMap::new(),
+            history: Vec::new(),
+            arena: BytesMut::with_capacity(buffer_bytes),
+            encoded: Vec::new(),
+            written: tracks_changes.then(Vec::new),
+            bytes: Cell::new(0),
+        }
     }
 
     /// Returns the bytes read, written and charged so far.
@@ -83,14 +92,27 @@ impl<'a, S: Storage> WriteBuffer<'a, S> {
 
     /// Writes a row, followed by an optional suffix.
     pub(super) fn put_with(&mut self, key: &[u8], row: &impl Serialize, suffix: Option<&impl Serialize>) -> usize {
+        let (key, row, bytes) = self.encode(key, row, suffix);
+        self.changes.insert(key, Some(row));
+        bytes
+    }
+
+    /// Like [`Self::put_with`], for the first write of a row of the history. [`Self::get`] does not see it.
+    pub(super) fn put_history(&mut self, key: &[u8], row: &impl Serialize, suffix: Option<&u64>) -> usize {
+        let (key, row, bytes) = self.encode(key, row, suffix);
+        self.history.push((key, Some(row)));
+        bytes
+    }
+
+    /// Returns the key, the row and their size, which it charges.
+    fn encode(&mut self, key: &[u8], row: &impl Serialize, suffix: Option<&impl Serialize>) -> (Bytes, Bytes, usize) {
         self.encoded.clear();
         codec::append(row, &mut self.encoded);
         suffix.into_iter().for_each(|suffix| codec::append(suffix, &mut self.encoded));
         let (key, row) = (keep(&mut self.arena, key), keep(&mut self.arena, &self.encoded));
         let bytes = key.len() + row.len();
         self.charge(bytes);
-        self.changes.insert(key, Some(row));
-        bytes
+        (key, row, bytes)
     }
 
     /// Writes a row whose content was lost to corruption. It reads as corrupt.
@@ -115,13 +137,15 @@ impl<'a, S: Storage> WriteBuffer<'a, S> {
 
     /// Returns whether no changes are buffered. Only then are scans accurate.
     pub(super) fn is_empty(&self) -> bool {
-        self.changes.is_empty()
+        self.changes.is_empty() && self.history.is_empty()
     }
 
     /// Writes the changes atomically.
     pub(super) fn write(&mut self) -> Result<(), StorageError> {
-        let mut batch = Batch { changes: Vec::with_capacity(self.changes.len()), ..Batch::default() };
-        for (key, row) in core::mem::take(&mut self.changes) {
+        let changes = Vec::with_capacity(self.history.len() + self.changes.len());
+        let mut batch = Batch { changes, ..Batch::default() };
+        // A row that is in both was changed after its first write.
+        for (key, row) in self.history.drain(..).chain(core::mem::take(&mut self.changes)) {
             if let Some(written) = &mut self.written {
                 written.push((key.clone(), row.clone()));
             }

@@ -72,7 +72,7 @@ fn the_flags_of_a_forwarded_request_travel_in_its_hop_count() {
         let forward = ShardMessage::Forward {
             request: REQUEST,
             hops,
-            body: body.clone(),
+            body: body.clone().into(),
             is_retransmission,
             in_all_regions,
             grant: None,
