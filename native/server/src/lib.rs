@@ -14,6 +14,7 @@ pub mod epoch;
 mod http;
 pub mod limits;
 mod listener;
+pub mod loops;
 mod memory;
 pub mod observability;
 mod operations;

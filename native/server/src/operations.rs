@@ -280,7 +280,8 @@ fn fingerprint(key: &Key, clocks: &Clocks) -> String {
         hash.update([0]);
         hash.update(count.to_be_bytes());
     }
-    hash.finalize().iter().take(16).map(|byte| format!("{byte:02x}")).collect()
+    let first = *hash.finalize().first_chunk().expect("a SHA-256 has 32 bytes");
+    format!("{:032x}", u128::from_be_bytes(first))
 }
 
 #[cfg(test)]

@@ -1,4 +1,4 @@
-//! Divides long work on a connection's thread. That thread also carries peer traffic, such as heartbeats.
+//! Divides long work on an event loop, which also carries peer traffic, such as heartbeats.
 
 /// The bytes that a task parses or formats before it lets the others run: about a millisecond.
 const TURN_BYTES: usize = 256 * 1_024;

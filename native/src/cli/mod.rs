@@ -270,14 +270,12 @@ fn repair(data_dir: &Path) -> ExitCode {
 }
 
 fn serve_node(arguments: ServeArguments) -> ExitCode {
-    let mut builder = quorate_storage::blocking::runtime_builder();
-    builder.thread_name("io-worker").on_thread_park(quorate_server::process::yielding::yield_if_quick);
-    let runtime = match builder.worker_threads(config::connection_threads()).enable_all().build() {
+    let runtime = match quorate_server::loops::event_loop("loop-0") {
         Ok(runtime) => runtime,
         Err(error) => return fail(&error, 1),
     };
     let code = runtime.block_on(run_node(arguments));
-    // The state machines' threads still use the runtime. Process exit stops them all.
+    // Other threads still use the loop. Process exit stops them all.
     std::mem::forget(runtime);
     code
 }

@@ -23,7 +23,7 @@ pub use pages::PageRights;
 pub(crate) use remote::Remote;
 pub(crate) use settings::TlsFiles;
 pub(crate) use settings::{REDIS_EVENTUAL_PORT_TAG, REDIS_PORT_TAG, is_self};
-pub use settings::{Settings, SettingsError, connection_threads};
+pub use settings::{Settings, SettingsError};
 pub use sources::{SourceError, from_environment, from_file};
 pub use sources::{environment_warnings, with_normalized_lists};
 pub(crate) use units::Origin;

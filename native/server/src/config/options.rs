@@ -216,7 +216,7 @@ pub struct Options {
     /// Memory for caching stored data, at least 16MiB [default: 1/16 of the machine's or container's memory, at most 1GiB]
     #[arg(long, value_name = "SIZE")]
     pub(crate) cache_size: Option<Size>,
-    /// Number of data-plane threads, 1 to 64; can be changed on existing data [default: half of the CPU cores]
+    /// Number of event loops, each with one shard, 1 to 64; can be changed on existing data [default: one less than the CPU cores, at most 32]
     #[arg(long, value_name = "COUNT", value_parser = clap::value_parser!(u8).range(1..=64))]
     pub(crate) shards: Option<u8>,
     /// Largest value accepted, at most 16MiB [default: 1MiB]

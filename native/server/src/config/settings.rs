@@ -71,7 +71,7 @@ pub struct Settings {
     pub(crate) durability: Durability,
     /// The memory for the store's caches.
     pub(crate) cache_size: CacheSize,
-    /// Data-plane threads, 1 to 64.
+    /// Event loops, each with one shard: 1 to 64.
     pub(crate) shards: u8,
     /// The memory limit for clients, in bytes.
     pub(crate) client_memory: usize,
@@ -226,7 +226,7 @@ impl Settings {
             raft: raft_settings(&options)?,
             integrations: Integrations::new(&options, discovery.as_ref()).map_err(SettingsError::Integration)?,
             durability: options.durability.unwrap_or(Durability::Sync),
-            shards: options.shards.unwrap_or_else(|| u8::try_from(cores().div_ceil(2)).expect("at most 32")),
+            shards: options.shards.unwrap_or_else(default_shards),
             cache_size: cache_size(&options)?,
             client_memory: client_memory(&options)?,
             tls: tls_files(&options, gossip)?,
@@ -311,14 +311,11 @@ fn cache_size(options: &Options) -> Result<CacheSize, SettingsError> {
     }
 }
 
-fn cores() -> usize {
-    std::thread::available_parallelism().map_or(1, |cores| cores.get().min(64))
-}
-
-/// Returns the number of threads that serve connections: half of the cores, since the shards use the other half.
-#[must_use]
-pub fn connection_threads() -> usize {
-    (cores() / 2).max(1)
+/// Returns the number of shards, each of which has an event loop. One core is left for fsyncs, compactions and the
+/// control plane. More than 32 shards would gain nothing, because some would still have two of the 64 slices.
+fn default_shards() -> u8 {
+    let cores = std::thread::available_parallelism().map_or(1, std::num::NonZero::get);
+    u8::try_from((cores - 1).clamp(1, 32)).expect("at most 32")
 }
 
 fn tls_files(options: &Options, gossip: bool) -> Result<Option<TlsFiles>, SettingsError> {

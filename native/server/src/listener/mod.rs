@@ -19,7 +19,8 @@ use bytes::Bytes;
 use futures_util::stream::FuturesUnordered;
 use futures_util::{FutureExt as _, StreamExt as _};
 use quorate_storage::locked;
-use tokio::net::{TcpListener, TcpSocket};
+use tokio::net::{TcpListener, TcpSocket, TcpStream};
+use tokio::runtime::Handle;
 use tokio::sync::{Notify, OwnedSemaphorePermit, Semaphore, mpsc, watch};
 use tokio::time::{Instant, timeout};
 
@@ -29,6 +30,7 @@ pub(crate) use self::activity::IDLE_MIN;
 pub(crate) use self::presence::{PendingWrite, Presence};
 use self::stream::ClientStream;
 use crate::limits::{BACKLOG, CLIENT_MEMORY_DEFAULT, Shares};
+use crate::loops::Loops;
 use crate::memory::{Account, Memory, SHORTAGE_INTERVAL};
 use crate::security::tls::{Accepted, Tls};
 
@@ -48,6 +50,7 @@ pub(crate) struct Listener {
     /// Notified when the connection limit is reached, so that idle connections close.
     crowded: Arc<Notify>,
     memory: Arc<Memory>,
+    loops: Loops,
 }
 
 /// A connection after its handshake.
@@ -65,13 +68,26 @@ impl Listener {
     pub(crate) fn bind(address: SocketAddr, connections_max: usize, tls: Option<Tls>) -> io::Result<Self> {
         let connections = Arc::new(Semaphore::new(connections_max));
         let memory = Memory::new(Shares::of(CLIENT_MEMORY_DEFAULT, tls.is_some()));
-        Ok(Self { socket: listen(address)?, tls, connections, crowded: Arc::default(), memory })
+        Ok(Self {
+            socket: listen(address)?,
+            tls,
+            connections,
+            crowded: Arc::default(),
+            memory,
+            loops: Loops::current(),
+        })
     }
 
-    /// Binds another port that shares this one's connection limit.
+    /// Binds another port that shares this one's connection limit and event loops.
     pub(crate) fn beside(&self, address: SocketAddr) -> io::Result<Self> {
         let (connections, crowded) = (self.connections.clone(), self.crowded.clone());
-        Ok(Self { socket: listen(address)?, tls: self.tls.clone(), connections, crowded, memory: self.memory() })
+        let (tls, loops) = (self.tls.clone(), self.loops.clone());
+        Ok(Self { socket: listen(address)?, tls, connections, crowded, memory: self.memory(), loops })
+    }
+
+    /// Spreads the connections over these event loops.
+    pub(crate) fn spread_over(self, loops: Loops) -> Self {
+        Self { loops, ..self }
     }
 
     /// Charges the requests of this listener to `memory`.
@@ -102,7 +118,9 @@ impl Listener {
                 accepted = self.socket.accept() => accepted,
                 () = stopped(&mut stop) => break,
             };
-            match accepted.and_then(|(stream, address)| Ok((stream.local_addr()?, stream, address))) {
+            let event_loop = self.loops.assign();
+            let moved = accepted.and_then(|(stream, address)| Ok((move_to(event_loop, stream)?, address)));
+            match moved.and_then(|(stream, address)| Ok((stream.local_addr()?, stream, address))) {
                 Ok((local_address, stream, address)) => {
                     let mut ends = Ends { stop: stop.clone(), crowded: self.crowded.clone(), memory: self.memory() };
                     let (tls, needs_tls, serve, open) =
@@ -115,7 +133,7 @@ impl Listener {
                         let Some(accepted) = establish(stream, tls, &needs_tls, &mut ends).await else { return };
                         serve(Connection { accepted, address, local_address, permit, ends }).await;
                     });
-                    tokio::spawn(Account::new(self.memory()).scope(presence.scope(task)).map(|()| drop(open)));
+                    event_loop.spawn(Account::new(self.memory()).scope(presence.scope(task)).map(|()| drop(open)));
                 }
                 Err(error) => {
                     tracing::debug!("a connection was not accepted: {error}");
@@ -165,6 +183,12 @@ impl Attendant {
             linger::linger(socket, self.ends).await;
         }
     }
+}
+
+/// Makes an event loop watch a socket.
+fn move_to(event_loop: &Handle, stream: TcpStream) -> io::Result<TcpStream> {
+    let _entered = event_loop.enter();
+    TcpStream::from_std(stream.into_std()?)
 }
 
 fn listen(address: SocketAddr) -> io::Result<TcpListener> {

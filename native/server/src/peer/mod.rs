@@ -1,5 +1,5 @@
 //! The transport between nodes. Connections share the HTTP port, are upgraded from HTTP, and carry opaque frames. Each
-//! lane has one connection per direction. Messages may be dropped, in which case they are counted.
+//! lane has one connection from each event loop that sends on it. Messages may be dropped, in which case they are counted.
 
 mod ack;
 mod callers;
@@ -20,7 +20,7 @@ mod window;
 use std::collections::{HashMap, HashSet};
 use std::io;
 use std::sync::atomic::{AtomicU16, AtomicU64, Ordering};
-use std::sync::{Arc, Mutex};
+use std::sync::{Arc, Mutex, PoisonError, RwLock, RwLockReadGuard};
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -39,16 +39,18 @@ use quorate_core::node::{Invitee, JoinError};
 use quorate_storage::locked;
 use socket2::{SockRef, TcpKeepalive};
 use tokio::net::TcpStream;
+use tokio::runtime::Handle;
 use tokio::sync::watch;
 
 use crate::config::PeerCompression;
+use crate::loops::Loops;
 pub(crate) use handshake::{Lane, PATH, UPGRADE};
 pub(crate) use inbound::Objection;
 pub(crate) use last_dial::{Dial, DialOutcome};
 pub(crate) use secret::{Secret, SecretError};
 pub(crate) use upgrade::upgrade;
 
-/// The maximum number of outbound links, including idle ones.
+/// The maximum number of outbound links of an event loop, including idle ones.
 const LINKS_MAX: usize = 4_096;
 /// The maximum number of warnings about peers that are remembered to suppress repeats.
 const WARNINGS_MAX: usize = 1_024;
@@ -98,12 +100,12 @@ pub(crate) struct PeerCounters {
     pub(crate) malformed: AtomicU64,
 }
 
-/// The connections of one node.
-pub(crate) struct Peers<R>(Arc<Shared<R>>);
+/// The connections of one node, and the number of the event loop whose links this handle sends on.
+pub(crate) struct Peers<R>(Arc<Shared<R>>, usize);
 
 impl<R> Clone for Peers<R> {
     fn clone(&self) -> Self {
-        Self(self.0.clone())
+        Self(self.0.clone(), self.1)
     }
 }
 
@@ -126,18 +128,24 @@ struct Shared<R> {
     members: Members,
     compression: Mutex<compression::Policy>,
     /// The addresses of members.
-    book: Mutex<HashMap<NodeId, Address>>,
-    links: Mutex<HashMap<(Address, Lane), Link>>,
+    book: RwLock<HashMap<NodeId, Address>>,
+    links: Vec<Links>,
     warned: Mutex<HashSet<(NodeId, Warning)>>,
     /// The cluster version that peers must support. Older releases are rejected.
     needed: AtomicU16,
-    runtime: tokio::runtime::Handle,
+}
+
+/// The outbound links of one event loop.
+struct Links {
+    event_loop: Handle,
+    open: Mutex<HashMap<(Address, Lane), Link>>,
 }
 
 impl<R: Receive> Peers<R> {
-    /// Creates a transport without connections. Must be called inside the tokio runtime that will run them.
-    pub(crate) fn new(identity: PeerIdentity, credentials: PeerCredentials, receiver: R) -> Self {
-        Self(Arc::new(Shared {
+    /// Creates a transport without connections. The handle sends from the first loop.
+    pub(crate) fn new(identity: PeerIdentity, credentials: PeerCredentials, receiver: R, loops: &Loops) -> Self {
+        let links = |event_loop: &Handle| Links { event_loop: event_loop.clone(), open: Mutex::default() };
+        let shared = Shared {
             credentials,
             members: Members::default(),
             identity,
@@ -146,17 +154,26 @@ impl<R: Receive> Peers<R> {
             counters: PeerCounters::default(),
             callers: Callers::default(),
             compression: Mutex::default(),
-            book: Mutex::default(),
-            links: Mutex::default(),
+            book: RwLock::default(),
+            links: loops.handles().iter().map(links).collect(),
             warned: Mutex::default(),
             needed: AtomicU16::new(ClusterVersion::OLDEST.number()),
-            runtime: tokio::runtime::Handle::current(),
-        }))
+        };
+        Self(Arc::new(shared), 0)
+    }
+
+    /// Returns a handle that sends from another loop. Its messages keep their order only among themselves.
+    pub(crate) fn on_loop(&self, index: usize) -> Self {
+        Self(self.0.clone(), index)
+    }
+
+    fn links(&self) -> &Links {
+        &self.0.links[self.1]
     }
 
     /// Sets the address of a node.
     pub(crate) fn set_address(&self, node: NodeId, address: Address) {
-        locked(&self.0.book).insert(node, address);
+        self.0.book.write().unwrap_or_else(PoisonError::into_inner).insert(node, address);
     }
 
     /// Sets the peers whose traffic is compressed.
@@ -212,23 +229,25 @@ impl<R: Receive> Peers<R> {
 
     /// Sends a batch of messages to a member. Drops them if its address is unknown or the queue is full.
     pub(crate) fn send(&self, to: &NodeId, lane: Lane, frames: Vec<Bytes>) {
-        let address = locked(&self.0.book).get(to).cloned();
+        let address = self.0.book().get(to).cloned();
         match address {
-            Some(address) => self.0.send(Some(to), address, lane, frames),
+            Some(address) => self.0.send(self.links(), Some(to), address, lane, frames),
             None => self.0.dropped(frames.len()),
         }
     }
 
     /// Sends a message to whichever node listens at `address`.
     pub(crate) fn contact(&self, address: Address, frame: Bytes) {
-        self.0.send(None, address, Lane::Membership, vec![frame]);
+        self.0.send(self.links(), None, address, Lane::Membership, vec![frame]);
     }
 
     /// Waits until all messages queued for connected peers have been written.
     pub(crate) async fn flushed(&self) {
-        let links: Vec<Link> = locked(&self.0.links).values().cloned().collect();
-        for link in links {
-            link.flushed().await;
+        for links in &self.0.links {
+            let open: Vec<Link> = locked(&links.open).values().cloned().collect();
+            for link in open {
+                link.flushed().await;
+            }
         }
     }
 
@@ -239,9 +258,7 @@ impl<R: Receive> Peers<R> {
 
     /// Returns the latest result of connecting to an address, on any lane.
     pub(crate) fn last_dial(&self, address: &Address) -> Option<Dial> {
-        let links = locked(&self.0.links);
-        let of_lane = |lane| links.get(&(address.clone(), lane))?.last_dial.get();
-        Lane::ALL.into_iter().filter_map(of_lane).max_by_key(|dial| dial.since)
+        self.0.links_to(address).iter().filter_map(|link| link.last_dial.get()).max_by_key(|dial| dial.since)
     }
 
     /// Returns true if any node has an open connection to this one.
@@ -257,7 +274,14 @@ impl<R: Receive> Peers<R> {
 }
 
 impl<R: Receive> Shared<R> {
-    fn send(self: &Arc<Self>, to: Option<&NodeId>, address: Address, lane: Lane, mut frames: Vec<Bytes>) {
+    fn send(
+        self: &Arc<Self>,
+        links: &Links,
+        to: Option<&NodeId>,
+        address: Address,
+        lane: Lane,
+        mut frames: Vec<Bytes>,
+    ) {
         frames.retain(|frame| {
             let fits = u32::try_from(frame.len()).is_ok_and(|length| length <= lane.frame_bytes_max());
             if !fits {
@@ -270,7 +294,7 @@ impl<R: Receive> Shared<R> {
         let mut parcel = Parcel { to: to.cloned(), frames };
         // A link that ended while idle is replaced once. The new one cannot have ended yet.
         for _ in 0..2 {
-            let Some(link) = self.link(&address, lane) else { break };
+            let Some(link) = self.link(links, &address, lane) else { break };
             match link.send(parcel) {
                 Ok(()) => return,
                 Err(Unsent::Full(count)) => return self.dropped(count),
@@ -283,21 +307,21 @@ impl<R: Receive> Shared<R> {
 
     /// Reports a peer's cluster version, unless the peer only shares its name with a member.
     async fn report_version(&self, node: &NodeId, offer: Offer) {
-        let is_namesake = self.is_foreign(offer) && locked(&self.book).contains_key(node);
+        let is_namesake = self.is_foreign(offer) && self.book().contains_key(node);
         if !is_namesake {
             self.receiver.max_version(node, offer.max_cluster_version).await;
         }
     }
 
-    fn link(self: &Arc<Self>, address: &Address, lane: Lane) -> Option<Link> {
-        let mut links = locked(&self.links);
+    fn link(self: &Arc<Self>, of_loop: &Links, address: &Address, lane: Lane) -> Option<Link> {
+        let mut links = locked(&of_loop.open);
         if let Some(link) = links.get(&(address.clone(), lane)) {
             return Some(link.clone());
         }
         if links.len() >= LINKS_MAX {
             return None;
         }
-        let _runtime = self.runtime.enter();
+        let _runtime = of_loop.event_loop.enter();
         let link = Link::start(self.clone(), address.clone(), lane);
         links.insert((address.clone(), lane), link.clone());
         Some(link)
@@ -336,20 +360,30 @@ impl<R> Shared<R> {
 
     /// Ends the backoff of all links to `address`, after an inbound connection has shown that the node is alive.
     fn wake_links(&self, address: &Address) {
-        let links = locked(&self.links);
-        for lane in Lane::ALL {
-            if let Some(link) = links.get(&(address.clone(), lane)) {
-                link.wake();
+        self.links_to(address).iter().for_each(Link::wake);
+    }
+
+    fn links_to(&self, address: &Address) -> Vec<Link> {
+        let mut found = Vec::new();
+        for links in &self.links {
+            let open = locked(&links.open);
+            found.extend(Lane::ALL.into_iter().filter_map(|lane| open.get(&(address.clone(), lane)).cloned()));
+        }
+        found
+    }
+
+    fn forget_ended(&self, address: &Address, lane: Lane) {
+        let place = (address.clone(), lane);
+        for links in &self.links {
+            let mut open = locked(&links.open);
+            if open.get(&place).is_some_and(Link::has_ended) {
+                open.remove(&place);
             }
         }
     }
 
-    fn forget_ended(&self, address: &Address, lane: Lane) {
-        let mut links = locked(&self.links);
-        let place = (address.clone(), lane);
-        if links.get(&place).is_some_and(Link::has_ended) {
-            links.remove(&place);
-        }
+    fn book(&self) -> RwLockReadGuard<'_, HashMap<NodeId, Address>> {
+        self.book.read().unwrap_or_else(PoisonError::into_inner)
     }
 
     fn warn_once(&self, peer: &NodeId, warning: Warning, reason: &str) {

@@ -109,7 +109,8 @@ impl TestNode {
         let (messages_in, messages) = mpsc::channel(1_000);
         let (refusals_in, refusals) = mpsc::channel(1_000);
         let collector = Collector { messages: messages_in, refusals: refusals_in, reported: Mutex::default() };
-        let peers = Peers::new(identity, PeerCredentials { secret, tokens, ..PeerCredentials::default() }, collector);
+        let credentials = PeerCredentials { secret, tokens, ..PeerCredentials::default() };
+        let peers = Peers::new(identity, credentials, collector, &Loops::current());
         let acceptor = peers.clone();
         let accept = async move |mut request: Request| {
             upgrade(&acceptor, &mut request, ()).unwrap_or_else(|| StatusCode::UPGRADE_REQUIRED.into_response())

@@ -5,4 +5,3 @@ pub(crate) mod descriptors;
 pub mod memory;
 pub mod reload;
 pub mod signals;
-pub mod yielding;

@@ -38,7 +38,7 @@ pub(super) const PIPELINE_BYTES_MAX: usize = 64 * MIB;
 pub(super) const COMBINED_VALUE_BYTES_MAX: usize = 16 * KIB;
 /// Size of the responses, in bytes, at which they are sent before the next command runs.
 pub(super) const OUTPUT_BYTES_MAX: usize = 64 * KIB;
-/// The largest product of the sizes of commands and of their values that is evaluated on the connection's thread.
+/// The largest product of the sizes of commands and of their values that is evaluated on the event loop.
 pub(super) const INLINE_WORK_MAX: usize = 16 * MIB;
 /// Longest name of a client, in bytes.
 pub(super) const CLIENT_NAME_BYTES_MAX: usize = KIB;

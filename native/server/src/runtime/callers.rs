@@ -213,13 +213,10 @@ impl Callers {
         }
     }
 
-    /// Returns a job that delivers the complete replies, or `None` if there are none.
-    pub(super) fn take_replies(&mut self) -> Option<impl FnOnce() + use<>> {
-        let (single, batches) = (take(&mut self.replies), take(&mut self.replies_to_batches));
-        (!single.is_empty() || !batches.is_empty()).then_some(move || {
-            deliver(single);
-            deliver(batches);
-        })
+    /// Delivers the complete replies.
+    pub(super) fn deliver(&mut self) {
+        deliver(&mut self.replies);
+        deliver(&mut self.replies_to_batches);
     }
 }
 
@@ -231,8 +228,8 @@ pub(super) fn respond<T>(waiting: Option<oneshot::Sender<T>>, result: T) {
 }
 
 /// Delivers replies, ignoring callers that have gone.
-pub(super) fn deliver<T>(replies: Vec<(oneshot::Sender<T>, T)>) {
-    for (caller, reply) in replies {
+pub(super) fn deliver<T>(replies: &mut Vec<(oneshot::Sender<T>, T)>) {
+    for (caller, reply) in replies.drain(..) {
         let _ = caller.send(reply);
     }
 }
@@ -259,13 +256,13 @@ mod tests {
         let later = Time::ZERO + Duration::from_secs(1);
         callers.record_reply(later, tokens[1], reply("b"));
         callers.record_reply(later, single, reply("alone"));
-        callers.take_replies().expect("a complete reply")();
+        callers.deliver();
         assert_eq!(alone.try_recv().expect("answered"), reply("alone"));
         assert!(together.try_recv().is_err(), "one reply is missing");
         // A second reply to one request changes nothing.
         callers.record_reply(later, tokens[1], reply("c"));
         callers.record_reply(later, tokens[0], reply("a"));
-        callers.take_replies().expect("a complete reply")();
+        callers.deliver();
         let took = Duration::from_secs(1);
         assert_eq!(together.try_recv().expect("answered"), [(reply("a"), took), (reply("b"), took)]);
     }

@@ -1,7 +1,6 @@
 //! The interface between a state machine of the core and the event loop that drives it.
 
 use std::task::Waker;
-use std::time::Duration;
 
 use quorate_core::storage::Seq;
 use quorate_core::time::Time;
@@ -33,18 +32,8 @@ pub(super) trait Machine: Send + 'static {
     /// The input type.
     type Input: Send;
 
-    /// True if its batches must be fsynced in every durability mode.
-    const WAITS_FOR_DISK: bool = false;
-
     /// The class of its writes, if they are throttled when free space is short.
     const WRITER: Option<Writer> = None;
-
-    /// The time after which a turn leaves its remaining inputs to the next, so that timers and outputs need not wait for
-    /// them. Only for a state machine without [`Self::STEPS`].
-    const TURN_TIME_MAX: Duration = Duration::MAX;
-
-    /// Estimates the work for an input, if short turns may run on a connection thread.
-    const STEPS: Option<fn(&Self::Input) -> usize> = None;
 
     /// Reports the clients that have given up. It runs before every other call, because any step may complete a write.
     fn report_abandoned(&mut self, _now: Time) -> Due {
@@ -54,7 +43,7 @@ pub(super) trait Machine: Send + 'static {
     /// Steps with one input and executes the outputs, except for syncs, wake-ups and those left to [`Self::flush_outputs`].
     fn on_input(&mut self, now: Time, input: Self::Input) -> Due;
 
-    /// Handles a timer. Early or spurious calls are harmless.
+    /// Handles a timer. It follows the inputs of every turn. Early or spurious calls are harmless.
     fn on_time(&mut self, now: Time) -> Due;
 
     /// Reports that batches up to `upto` are durable.

@@ -1,6 +1,6 @@
-//! The runtime that drives the core's state machines: one thread for the control plane, one per shard and one for the
-//! strong keys, plus the clock, the store and the peer connections. It executes their outputs, and makes no protocol
-//! decisions.
+//! The runtime that drives the core's state machines, with their clock, store and peer connections. The shards and the
+//! strong keys run on the event loops that serve the connections, and the control plane on one of its own. The runtime
+//! executes their outputs, and makes no protocol decisions.
 
 mod announcements;
 mod applications;
@@ -16,7 +16,6 @@ mod event_sink;
 mod fatal;
 mod first_start;
 mod inbox;
-mod inline;
 mod input;
 mod interval;
 mod liveness;
@@ -30,8 +29,8 @@ mod shard;
 mod startup;
 mod strong;
 mod syncer;
+mod turn;
 mod waiters;
-mod wake;
 mod workers;
 
 use std::io;
@@ -64,7 +63,6 @@ use quorate_core::transaction::{Execution, Snapshot, StrongError, StrongReply, S
 use quorate_core::view::RaftMemberView;
 use quorate_redis::Task;
 use quorate_storage::Store;
-use quorate_storage::blocking;
 use tokio::sync::{Notify, broadcast, mpsc, oneshot, watch as shared};
 use tokio::time::{sleep, timeout};
 
@@ -83,7 +81,7 @@ pub(crate) use self::input::Regions;
 use self::input::{ControlInput, ShardInput, StrongInput};
 use self::interval::Interval;
 use self::liveness::Pulse;
-use self::machine::{Inspection, Machine};
+use self::machine::Inspection;
 use self::outbox::Outbox;
 use self::pauses::Pauses;
 use self::shard::ShardMachine;
@@ -93,6 +91,7 @@ pub(crate) use self::waiters::Waiter;
 use self::waiters::Waiters;
 use crate::config::Settings;
 use crate::discovery::{self, Registry};
+use crate::loops::{self, Loops};
 use crate::memory::Account;
 use crate::observability::leaders::LeaderLog;
 use crate::observability::metrics::Metrics;
@@ -123,7 +122,7 @@ pub enum RuntimeError {
     System(#[from] io::Error),
 }
 
-/// A state machine's thread did not respond in time.
+/// A state machine did not respond in time.
 #[derive(Debug, thiserror::Error)]
 #[error("a thread of this node has not responded for {} s", INSPECTION_TIMEOUT.as_secs())]
 pub(crate) struct NoResponse;
@@ -167,11 +166,11 @@ pub(crate) struct Runtime {
 }
 
 impl Runtime {
-    /// Starts a node's state machines. Must be called inside a tokio runtime.
+    /// Starts a node's state machines, one shard on each of the loops.
     pub(crate) fn start(
         settings: &Settings,
-        credentials: PeerCredentials,
-        tls: Option<Tls>,
+        loops: &Loops,
+        (credentials, tls): (PeerCredentials, Option<Tls>),
         registry: Option<Arc<Registry>>,
         store: Store,
         metrics: &Arc<Metrics>,
@@ -187,27 +186,30 @@ impl Runtime {
         let instance = identity.instance;
         let event_sink = EventSink { metrics: metrics.clone(), watch: watch.clone() };
         let inbox = Inbox::new(control.clone(), shards.clone(), strong.clone(), watch.clone(), clock);
-        let peers = Peers::new(identity, credentials, inbox);
+        let peers = Peers::new(identity, credentials, inbox, loops);
         peers.set_compression(settings.peer_compression);
         let mut pulses = Vec::new();
-        let pauses = Pauses::start(clock)?;
+        let pauses = Pauses::start(clock, loops.clone())?;
         for (index, (shard, inputs)) in loaded.shards.into_iter().zip(shard_inputs).enumerate() {
-            let outbox = Outbox::relayed(peers.clone());
+            let event_loop = &loops.handles()[index];
+            let outbox = Outbox::new(peers.on_loop(index));
             let waiters = Waiters::new(pauses.clone());
             let machine = ShardMachine::new(shard, clock, outbox, control.clone(), waiters, event_sink.clone());
-            pulses.extend(spawn(format!("shard-{index}"), clock, store.clone(), machine, inputs)?);
+            pulses.extend(Driver::spawn(&format!("shard-{index}"), event_loop, clock, store.clone(), machine, inputs)?);
         }
-        let (outbox, evaluators) = (Outbox::relayed(peers.clone()), Arc::new(Evaluators::new(strong.downgrade())));
+        // The first loop has the node's other tasks.
+        let last = loops.handles().len() - 1;
+        let evaluators = Arc::new(Evaluators::new(strong.downgrade()));
         let machine = StrongMachine::new(
             loaded.strong,
-            outbox,
+            Outbox::new(peers.on_loop(last)),
             control.clone(),
             evaluators.clone(),
             Waiters::new(pauses),
             event_sink.clone(),
             LeaderLog::new(settings.raft.election_timeout),
         );
-        pulses.extend(spawn("strong".into(), clock, store.clone(), machine, strong_inputs)?);
+        pulses.extend(Driver::spawn("strong", &loops.handles()[last], clock, store.clone(), machine, strong_inputs)?);
         let (left_sender, left) = shared::channel(false);
         let (events, _) = broadcast::channel(EVENTS_WAITING_MAX);
         let first_start = Arc::new(FirstStart::new(settings, &mut loaded.node, clock.now()));
@@ -223,7 +225,15 @@ impl Runtime {
         );
         serve_lookups(settings, registry, machine.lookups.clone(), control.downgrade());
         let (cluster_ids, replication) = (machine.cluster_ids.clone(), machine.replication.clone());
-        pulses.extend(spawn("control".into(), clock, store.clone(), machine, control_inputs)?);
+        // Its steps may wait for the disk, and its probes must not wait for clients.
+        pulses.extend(Driver::spawn(
+            "control",
+            &loops::start("control")?,
+            clock,
+            store.clone(),
+            machine,
+            control_inputs,
+        )?);
         let interval = Interval::start(store.clone())?;
         Ok(Arc::new(Self {
             cluster_ids,
@@ -631,23 +641,6 @@ fn peer_identity(settings: &Settings, instance: u64) -> PeerIdentity {
         address: settings.advertise.clone(),
         instance,
     }
-}
-
-/// Runs a state machine until its input channel closes. Returns the liveness probes of its threads.
-fn spawn<M: Machine>(
-    name: String,
-    clock: Clock,
-    store: Store,
-    machine: M,
-    inputs: mpsc::Receiver<M::Input>,
-) -> io::Result<Vec<Pulse>> {
-    let (driver, pulses) = Driver::new(&name, clock, store, machine, inputs)?;
-    let thread = std::thread::Builder::new().name(name);
-    match M::STEPS.filter(|_| blocking::is_supported()) {
-        Some(steps) => inline::spawn(driver, steps, thread)?,
-        None => drop(thread.spawn(move || driver.run())?),
-    }
-    Ok(pulses)
 }
 
 /// Sends an input to a state machine, and waits for its reply. Returns `None` if the state machine sends none.

@@ -1,6 +1,5 @@
-//! Batches the messages of a turn into one parcel per peer and lane. They are sent together with the turn's replies.
+//! Batches the messages of a turn into one parcel per peer and lane.
 
-use std::mem::take;
 use std::ops::Range;
 
 use bytes::Bytes;
@@ -8,7 +7,6 @@ use quorate_core::id::NodeId;
 use quorate_core::message::{self, Envelope, Message};
 
 use super::inbox::Inbox;
-use super::wake::Relay;
 use crate::peer::{Lane, Peers};
 
 /// The buffer size above which messages are sent without waiting for the end of the turn.
@@ -18,7 +16,6 @@ const USUAL_BYTES: usize = 1_024;
 
 pub(super) struct Outbox {
     peers: Peers<Inbox>,
-    relay: Option<Relay>,
     waiting: Vec<Gathered>,
     bytes: usize,
 }
@@ -32,15 +29,8 @@ struct Gathered {
 }
 
 impl Outbox {
-    /// Creates an outbox that puts messages directly into the queues of their links.
     pub(super) const fn new(peers: Peers<Inbox>) -> Self {
-        Self { peers, relay: None, waiting: Vec::new(), bytes: 0 }
-    }
-
-    /// Creates an outbox for a busy state machine, which sends through a [`Relay`]. Must be called inside a tokio
-    /// runtime.
-    pub(super) fn relayed(peers: Peers<Inbox>) -> Self {
-        Self { relay: Some(Relay::start()), ..Self::new(peers) }
+        Self { peers, waiting: Vec::new(), bytes: 0 }
     }
 
     pub(super) fn add(&mut self, to: NodeId, envelope: &Envelope) {
@@ -62,28 +52,10 @@ impl Outbox {
 
     /// Sends all messages, preserving their order on each connection.
     pub(super) fn flush(&mut self) {
-        self.hand_over_with(None::<fn()>);
-    }
-
-    /// Sends all messages, then runs a job that replies to callers.
-    pub(super) fn hand_over_with(&mut self, reply: Option<impl FnOnce() + Send + 'static>) {
-        if self.waiting.is_empty() && reply.is_none() {
-            return;
-        }
         self.bytes = 0;
-        let (peers, waiting) = (self.peers.clone(), take(&mut self.waiting));
-        let job = move || {
-            for Gathered { to, lane, buffer, frames } in waiting {
-                let buffer = Bytes::from(buffer);
-                peers.send(&to, lane, frames.into_iter().map(|frame| buffer.slice(frame)).collect());
-            }
-            if let Some(reply) = reply {
-                reply();
-            }
-        };
-        match &self.relay {
-            Some(relay) => relay.run(job),
-            None => job(),
+        for Gathered { to, lane, buffer, frames } in self.waiting.drain(..) {
+            let buffer = Bytes::from(buffer);
+            self.peers.send(&to, lane, frames.into_iter().map(|frame| buffer.slice(frame)).collect());
         }
     }
 }

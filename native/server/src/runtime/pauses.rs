@@ -7,10 +7,11 @@ use std::sync::{Arc, Weak};
 use std::thread;
 use std::time::{Duration, Instant};
 
+use futures_util::future::try_join_all;
 use quorate_core::time::Time;
-use tokio::runtime::Handle;
 
 use super::clock::Clock;
+use crate::loops::Loops;
 
 const HEARTBEAT_INTERVAL: Duration = Duration::from_millis(50);
 /// The time without a heartbeat that counts as a pause. It is well above a CPU quota's period of 100 ms.
@@ -29,13 +30,12 @@ pub(super) struct Pauses {
 }
 
 impl Pauses {
-    /// Starts the heartbeat, which ends with the last reference. Must be called inside a tokio runtime.
-    pub(super) fn start(clock: Clock) -> io::Result<Arc<Self>> {
+    /// Starts the heartbeat, which ends with the last reference.
+    pub(super) fn start(clock: Clock, loops: Loops) -> io::Result<Arc<Self>> {
         let awake_until = AtomicU64::new((clock.now() + PAUSE_MIN).0);
         let pauses = Arc::new(Self { clock, awake_until, resumed_at: AtomicU64::new(0) });
         let weak = Arc::downgrade(&pauses);
-        let connections = Handle::current();
-        thread::Builder::new().name("heartbeat".into()).spawn(move || beat(&weak, &connections))?;
+        thread::Builder::new().name("heartbeat".into()).spawn(move || beat(&weak, &loops))?;
         Ok(pauses)
     }
 
@@ -46,13 +46,14 @@ impl Pauses {
     }
 }
 
-fn beat(pauses: &Weak<Pauses>, connections: &Handle) {
+fn beat(pauses: &Weak<Pauses>, loops: &Loops) {
     while let Some(pauses) = pauses.upgrade() {
         let mut now = pauses.clock.now();
         if pauses.running_since(now).is_none() {
-            // This task runs after those of the connections that had input, however busy the node is.
-            let drained = connections.spawn(async { tokio::time::sleep(DRAIN_TIME).await });
-            if connections.block_on(drained).is_err() {
+            // These tasks run after those of the connections that had input, however busy the node is.
+            let drain = || async { tokio::time::sleep(DRAIN_TIME).await };
+            let drained = try_join_all(loops.handles().iter().map(|event_loop| event_loop.spawn(drain())));
+            if loops.handles()[0].block_on(drained).is_err() {
                 return;
             }
             let began = now;

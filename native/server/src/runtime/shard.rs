@@ -7,7 +7,7 @@ use std::time::Duration;
 use quorate_core::error::RequestError;
 use quorate_core::event::OperationKind;
 use quorate_core::id::Token;
-use quorate_core::shard::{Input, Operation, Output, Request, Shard};
+use quorate_core::shard::{Input, Output, Request, Shard};
 use quorate_core::storage::Seq;
 use quorate_core::time::Time;
 use quorate_storage::{Store, Writer};
@@ -19,23 +19,18 @@ use super::clock::{Clock, WallClock};
 use super::early::Early;
 use super::event_sink::EventSink;
 use super::fatal::die;
-use super::inline::TurnStart;
 use super::input::{ControlInput, PageSender, Regions, ShardInput};
 use super::machine::{Due, Machine};
 use super::outbox::Outbox;
 use super::peer_spans::PeerSpans;
+use super::turn::{Turn, send_or_block};
 use super::waiters::{Waiter, Waiters};
-use super::wake::send_or_block;
 use crate::epoch;
 use crate::observability::spans::Recording;
 use crate::observability::trace;
 
 /// The interval at which the shard is given the wall-clock time.
 const WALL_INTERVAL: Duration = Duration::from_secs(1);
-/// The bytes of a value that count as one more step.
-const STEP_BYTES: usize = 512;
-/// The steps that a change of a CRDT counts as.
-const CHANGE_STEPS: usize = 8;
 
 pub(super) struct ShardMachine {
     pub(super) shard: Shard<Store>,
@@ -52,7 +47,7 @@ pub(super) struct ShardMachine {
     log: trace::Data,
     witness: EventSink,
     spans: PeerSpans,
-    turn: Option<TurnStart>,
+    turn: Turn,
     early: Early<Arrival>,
 }
 
@@ -91,8 +86,7 @@ impl ShardMachine {
     }
 
     fn step(&mut self, now: Time, input: Input) -> Due {
-        let turn = *self.turn.get_or_insert_with(TurnStart::now);
-        turn.step(|| self.execute(now, input))
+        self.turn.next_step().run(|| self.execute(now, input))
     }
 
     fn receive(&mut self, now: Time, arrival: &Arrival) -> Due {
@@ -126,7 +120,12 @@ impl ShardMachine {
 
     fn execute(&mut self, now: Time, input: Input) -> Due {
         let mut due = Due::default();
-        for output in self.shard.step(now, input) {
+        // A turn ends with one of these.
+        let outputs = match input {
+            Input::Timer | Input::Durable { .. } => self.shard.step(now, input),
+            _ => self.shard.step_in_turn(now, input),
+        };
+        for output in outputs {
             match output {
                 Output::Send { to, envelope } => {
                     self.spans.on_send(now, &to, &envelope);
@@ -155,29 +154,10 @@ impl ShardMachine {
     }
 }
 
-/// Estimates the work for an input, in steps with small values.
-fn steps(input: &ShardInput) -> usize {
-    let of_bytes = |bytes: usize| 1 + bytes / STEP_BYTES;
-    let of_request = |request: &Request| match &request.operation {
-        Operation::Get => 1,
-        Operation::Write { value, .. } => of_bytes(value.value().map_or(0, |value| value.bytes.len())),
-        // It rewrites a value of unknown size.
-        Operation::Change { .. } => CHANGE_STEPS,
-    };
-    match input {
-        ShardInput::Messages(arrival) => arrival.frames.iter().map(|frame| of_bytes(frame.len())).sum(),
-        ShardInput::Request { request, .. } => of_request(request),
-        ShardInput::Batch { requests, .. } => requests.iter().map(of_request).sum(),
-        _ => usize::MAX,
-    }
-}
-
 impl Machine for ShardMachine {
     type Input = ShardInput;
 
     const WRITER: Option<Writer> = Some(Writer::Eventual);
-
-    const STEPS: Option<fn(&ShardInput) -> usize> = Some(steps);
 
     fn report_abandoned(&mut self, now: Time) -> Due {
         let mut due = Due::default();
@@ -264,7 +244,8 @@ impl Machine for ShardMachine {
     }
 
     fn flush_outputs(&mut self) {
-        self.turn = None;
-        self.outbox.hand_over_with(self.callers.take_replies());
+        self.turn.end();
+        self.outbox.flush();
+        self.callers.deliver();
     }
 }

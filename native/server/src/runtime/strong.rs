@@ -1,8 +1,7 @@
-//! Drives the strong keys' state machine on its own thread, and matches its replies to the waiting callers.
+//! Drives the strong keys' state machine, and matches its replies to the waiting callers.
 
 use std::sync::Arc;
 use std::task::Waker;
-use std::time::Duration;
 
 use quorate_core::id::Token;
 use quorate_core::storage::Seq;
@@ -21,8 +20,8 @@ use super::input::{ControlInput, StrongInput};
 use super::machine::{Due, Machine};
 use super::outbox::Outbox;
 use super::peer_spans::PeerSpans;
+use super::turn::{Turn, send_or_block};
 use super::waiters::Waiters;
-use super::wake::send_or_block;
 use crate::epoch;
 use crate::observability::leaders::LeaderLog;
 use crate::observability::trace;
@@ -47,6 +46,7 @@ pub(super) struct StrongMachine {
     corruption: Option<String>,
     witness: EventSink,
     spans: PeerSpans,
+    turn: Turn,
 }
 
 impl StrongMachine {
@@ -79,13 +79,18 @@ impl StrongMachine {
             corruption,
             witness,
             spans: PeerSpans::default(),
+            turn: Turn::default(),
         }
     }
 
     fn step(&mut self, now: Time, input: Input) -> Due {
+        self.turn.next_step().run(|| self.execute(now, input))
+    }
+
+    fn execute(&mut self, now: Time, input: Input) -> Due {
         let mut due = Due::default();
         self.strong.set_wall_time(WallTime(epoch::now_ms()));
-        for output in self.strong.step(now, input) {
+        for output in self.strong.step_in_turn(now, input) {
             match output {
                 Output::Send { to, envelope } => {
                     self.spans.on_send(now, &to, &envelope);
@@ -137,12 +142,6 @@ impl Machine for StrongMachine {
     type Input = StrongInput;
 
     const WRITER: Option<Writer> = Some(Writer::Strong);
-
-    /// Raft's votes and log must be fsynced in every durability mode.
-    const WAITS_FOR_DISK: bool = true;
-
-    /// Each step may apply an entry with thousands of keys, and heartbeats leave only at the end of a turn.
-    const TURN_TIME_MAX: Duration = Duration::from_millis(20);
 
     fn report_abandoned(&mut self, now: Time) -> Due {
         let mut due = Due::default();
@@ -221,7 +220,8 @@ impl Machine for StrongMachine {
     }
 
     fn flush_outputs(&mut self) {
-        let replies = std::mem::take(&mut self.replies);
-        self.outbox.hand_over_with((!replies.is_empty()).then_some(move || deliver(replies)));
+        self.turn.end();
+        self.outbox.flush();
+        deliver(&mut self.replies);
     }
 }

@@ -14,7 +14,6 @@ use quorate_storage::{Store, Writer};
 use super::clock::Clock;
 use super::fatal::die;
 use super::liveness::Pulse;
-use crate::process::yielding::yield_if_quick;
 
 /// The last batch to make durable, and the state machine to wake afterwards.
 type SyncRequest = (Seq, Waker);
@@ -78,8 +77,6 @@ fn run(
     pulse: &Pulse,
 ) {
     while let Ok(first) = requested.recv() {
-        // Lets the state machine add more writes to this fsync.
-        yield_if_quick();
         let (upto, machine) = requested.try_iter().last().unwrap_or(first);
         pulse.begin(clock.now());
         if let Err(error) = store.settle() {
@@ -96,10 +93,18 @@ fn run(
 
 #[cfg(test)]
 mod tests {
-    use std::time::{Duration, Instant};
+    use std::task::Wake;
+    use std::time::Duration;
 
-    use super::super::wake;
     use super::*;
+
+    struct Signal(Sender<()>);
+
+    impl Wake for Signal {
+        fn wake(self: Arc<Self>) {
+            let _ = self.0.send(());
+        }
+    }
 
     #[test]
     fn the_requester_is_woken_once_its_batch_is_durable() {
@@ -107,13 +112,11 @@ mod tests {
         let (mut syncer, _) = Syncer::start("test", clock, Store::in_memory(), None).expect("a thread");
         assert!(syncer.is_idle() && syncer.take_durable().is_none());
         for upto in [Seq(3), Seq(4)] {
-            syncer.request_sync(upto, &wake::after_ready_tasks());
+            let (signal, woken) = channel();
+            syncer.request_sync(upto, &Arc::new(Signal(signal)).into());
             assert!(!syncer.is_idle());
-            let begun = Instant::now();
-            while !syncer.has_progress() {
-                thread::park_timeout(Duration::from_secs(10));
-                assert!(begun.elapsed() < Duration::from_secs(10), "it is not woken");
-            }
+            woken.recv_timeout(Duration::from_secs(20)).expect("it is woken");
+            assert!(syncer.has_progress());
             assert_eq!((syncer.take_durable(), syncer.take_durable(), syncer.is_idle()), (Some(upto), None, true));
         }
     }

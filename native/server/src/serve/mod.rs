@@ -26,6 +26,7 @@ use crate::dashboard::Gatherer;
 use crate::discovery::Registry;
 use crate::http::{App, Routes, Server, Trust};
 use crate::listener::Listener;
+use crate::loops::Loops;
 use crate::observability::audit::AuditLog;
 use crate::observability::logging::LogFileError;
 use crate::observability::metrics::Metrics;
@@ -275,6 +276,8 @@ pub async fn serve(
     let tokens = credentials.tokens.clone();
     let connections_max = descriptors::raise_limit().min(settings.memory_shares().connections);
     let server = Server::bind(listen, connections_max, tls.clone()).await.map_err(not_bound(listen))?;
+    let loops = Loops::start(settings.shards.into())?;
+    let server = server.spread_over(loops.clone());
     let second = match settings.kv_listen {
         Some(address) => Some(server.beside(address).await.map_err(not_bound(address))?),
         None => None,
@@ -286,7 +289,8 @@ pub async fn serve(
     let metrics = Arc::new(Metrics::new(build.commit, store.meters()));
     let (watch, watched) = Watch::new();
     let registry = Registry::of(&settings).map(Arc::new);
-    let runtime = Runtime::start(&settings, credentials, tls, registry.clone(), store, &metrics, watch.clone());
+    let runtime =
+        Runtime::start(&settings, &loops, (credentials, tls), registry.clone(), store, &metrics, watch.clone());
     let runtime = runtime.inspect_err(|_| restart::if_corrupt())?;
     Gatherer::start(&runtime, &metrics, &settings, watch, watched);
     log_start(&settings, build.page);

@@ -115,7 +115,7 @@ async fn unpack_charged(
     bytes_max: usize,
 ) -> Result<Option<Bytes>, ApiError> {
     account.resize(bytes_max * COPIES, packed.len()).await?;
-    // Connection threads also carry peer traffic, so they must not block.
+    // Event loops also carry peer traffic, so they must not block.
     let unpacked = tokio::task::spawn_blocking(move || encoding.unpack(&packed, bytes_max)).await;
     unpacked.map_err(|_| ApiError::shutting_down())?
 }

@@ -17,7 +17,7 @@ use crate::memory::Account;
 
 /// The size from which a response is compressed.
 const BYTES_MIN: usize = 1_024;
-/// The size above which compression would delay the other work of the connection's thread, such as gossip.
+/// The size above which compression would delay the other work of the event loop, such as gossip.
 const INLINE_BYTES_MAX: usize = 32 * 1_024;
 /// The memory of a compressor.
 const COMPRESSOR_BYTES: usize = 384 * 1_024;

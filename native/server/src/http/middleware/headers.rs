@@ -36,7 +36,8 @@ enum Treatment {
 
 fn treatment(name: &str, value: &HeaderValue, method: &Method) -> Option<Treatment> {
     let value = || value.to_str().unwrap_or_default().trim();
-    let bare = name.trim_start_matches("x-").trim_start_matches("quorate-");
+    let bare = name.strip_prefix("x-").unwrap_or(name);
+    let bare = bare.strip_prefix("quorate-").unwrap_or(bare);
     Some(match name {
         "if-match" => Treatment::Reject(USE_STRONG_KEYS),
         "if-none-match" if value() == "*" => Treatment::Reject(USE_STRONG_KEYS),

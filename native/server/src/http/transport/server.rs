@@ -29,6 +29,7 @@ use crate::http::common::body::Passed;
 use crate::http::{Certified, ConnectionPermit};
 use crate::limits::{HEAD_BYTES_MAX, HEAD_TIMEOUT, IDLE_MAX};
 use crate::listener::{Activity, Connection, End, Ends, Listener};
+use crate::loops::Loops;
 use crate::memory::Memory;
 use crate::security::tls::{Accepted, Tls};
 
@@ -88,6 +89,11 @@ impl Server {
 
     pub(crate) const fn listener(&self) -> &Listener {
         &self.0
+    }
+
+    /// Spreads the connections of this listener, and of those bound beside it later, over these event loops.
+    pub(crate) fn spread_over(self, loops: Loops) -> Self {
+        Self(self.0.spread_over(loops))
     }
 
     /// Charges the requests of this listener to `memory`.

@@ -117,7 +117,7 @@ fn revalidated(content_type: &'static str, body: Body) -> Response {
     (headers, body).into_response()
 }
 
-/// Compresses a file on another thread. The connection thread also carries gossip, so blocking it would make peers
+/// Compresses a file on another thread. The event loop also carries gossip, so blocking it would make peers
 /// suspect this node. Returns the bytes and their encoding, uncompressed if the runtime is shutting down.
 async fn compress_in_background(asset: Asset) -> (Bytes, Option<&'static str>) {
     let raw = asset.raw.clone();

@@ -110,7 +110,7 @@ impl KeyCommand {
         Snapshot { clock_ms: now_ms, wall: WallTime(now_ms), items, ..Snapshot::default() }
     }
 
-    /// Returns true if it reads too many keys, or too large collections, to evaluate it on the connection's thread.
+    /// Returns true if it reads too many keys, or too large collections, to evaluate it on the event loop.
     pub(super) fn is_slow(&self, snapshot: &Snapshot) -> bool {
         let collections = snapshot.items.values().filter(|item| type_name(&item.value.content_type) != "string");
         let bytes: usize = collections.map(|item| item.value.bytes.len()).sum();
