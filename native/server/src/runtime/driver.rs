@@ -8,6 +8,7 @@ use std::pin::{Pin, pin};
 use std::task::{Context, Poll, Waker};
 use std::time::Duration;
 
+use quorate_core::storage::Seq;
 use quorate_core::time::Time;
 use quorate_storage::Store;
 use tokio::runtime::Handle;
@@ -24,6 +25,8 @@ use super::turn::TURN_TIME;
 
 /// The maximum number of inputs per turn. They share one fsync.
 const TURN_MAX: usize = 512;
+/// The most further turns that an fsync waits for, if their inputs have already arrived.
+const SYNC_DELAY_TURNS: usize = 3;
 
 pub(super) struct Driver<M: Machine> {
     clock: Clock,
@@ -37,6 +40,8 @@ pub(super) struct Driver<M: Machine> {
     waiting: Vec<M::Input>,
     /// The fsync thread, unless the store is in memory.
     syncer: Option<Syncer>,
+    /// The last batch that needs an fsync which has not been requested yet.
+    unsynced: Option<Seq>,
     /// Woken after an fsync or a load.
     waker: Waker,
     wake: Option<Time>,
@@ -60,8 +65,19 @@ impl<M: Machine> Driver<M> {
         let pulses = [pulse.clone()].into_iter().chain(sync_pulse).collect();
         let waiting = Vec::with_capacity(TURN_MAX);
         let waker = Waker::noop().clone();
-        let driver =
-            Self { clock, last: Time::ZERO, store, machine, inputs, waiting, syncer, waker, wake: None, pulse };
+        let driver = Self {
+            clock,
+            last: Time::ZERO,
+            store,
+            machine,
+            inputs,
+            waiting,
+            syncer,
+            unsynced: None,
+            waker,
+            wake: None,
+            pulse,
+        };
         event_loop.spawn(Box::new(driver).run());
         Ok(pulses)
     }
@@ -71,13 +87,34 @@ impl<M: Machine> Driver<M> {
         let mut timer = pin!(sleep(Duration::ZERO));
         loop {
             self.turn();
+            self.request_sync().await;
             self.wait(timer.as_mut()).await;
-            // The loop reads its sockets and runs its other tasks first. That adds inputs to the turn, and keeps a
-            // state machine that always has work from starving them.
-            yield_now().await;
-            if poll_fn(|context| Poll::Ready(self.poll_work(context))).await == Poll::Ready(false) {
+            if self.yield_to_loop().await == Poll::Ready(false) {
                 return;
             }
+        }
+    }
+
+    /// Lets the loop serve its sockets and its other tasks, and then polls for work. That adds inputs to the next turn,
+    /// and keeps a state machine that always has work from starving them.
+    async fn yield_to_loop(&mut self) -> Poll<bool> {
+        yield_now().await;
+        poll_fn(|context| Poll::Ready(self.poll_work(context))).await
+    }
+
+    /// Requests the fsync that the last turn needs. Its thread may preempt the loop, so the turn's messages leave first.
+    async fn request_sync(&mut self) {
+        if self.unsynced.is_none() {
+            return;
+        }
+        for _ in 0..SYNC_DELAY_TURNS {
+            if self.yield_to_loop().await != Poll::Ready(true) {
+                break;
+            }
+            self.turn();
+        }
+        if let (Some(syncer), Some(upto)) = (&mut self.syncer, self.unsynced.take()) {
+            syncer.request_sync(upto, &self.waker);
         }
     }
 
@@ -127,7 +164,7 @@ impl<M: Machine> Driver<M> {
         self.machine.flush_outputs();
     }
 
-    /// Steps with the durability progress, the queued inputs and the timer, then syncs. The first turn also executes the
+    /// Steps with the durability progress, the queued inputs and the timer. The first turn also executes the
     /// outputs that the state machine produced before it had a driver.
     fn turn(&mut self) {
         let begun = self.now();
@@ -153,7 +190,7 @@ impl<M: Machine> Driver<M> {
         if let Some(error) = self.store.failure() {
             die(error);
         }
-        if self.syncer.as_ref().is_none_or(Syncer::is_idle) {
+        if self.unsynced.is_none() && self.syncer.as_ref().is_none_or(Syncer::is_idle) {
             self.machine.on_idle();
         }
         // The last step has handled any expired timer, so only a later one is kept.
@@ -164,8 +201,9 @@ impl<M: Machine> Driver<M> {
     /// Leaves the turn's batches to the fsync thread. In memory, they are durable at once.
     fn sync(&mut self, due: &mut Due) {
         while let Some(upto) = due.sync.take() {
-            if let Some(syncer) = &mut self.syncer {
-                return syncer.request_sync(upto, &self.waker);
+            if self.syncer.is_some() {
+                self.unsynced = Some(upto);
+                return;
             }
             let now = self.begin_step(due);
             due.add(self.machine.on_durable(now, upto));
@@ -173,6 +211,7 @@ impl<M: Machine> Driver<M> {
         }
         // Some batches are never waited for, but must not pile up.
         if let Some(syncer) = &mut self.syncer
+            && self.unsynced.is_none()
             && syncer.is_idle()
             && self.store.has_backlog()
         {
@@ -186,7 +225,6 @@ mod tests {
     use std::io::Write as _;
     use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender, channel};
 
-    use quorate_core::storage::Seq;
     use quorate_storage::blocking::blocking;
     use tokio::io::AsyncReadExt as _;
     use tokio::net::UnixStream;

@@ -4,7 +4,6 @@ use std::fs;
 
 use quorate_core::hash::Position;
 use quorate_core::id::Key;
-use quorate_core::shard::shard_of;
 use serde_json::json;
 
 use crate::support::{Cluster, c_library, wait_until, write_file};
@@ -34,7 +33,7 @@ fn a_restarted_node_with_data_joins_no_other_cluster() {
     single.terminate();
 
     let (mut command, gate) = (single.command(&cluster.addresses()), write_file(&root, "gate", ""));
-    let shard = shard_of(Position::of(&Key::new("key").expect("a key")).slice(), 64);
+    let shard = Position::of(&Key::new("key").expect("a key")).slice().number();
     assert!(shard > 8, "the first loops accept the seeds' connections");
     command.env("LD_PRELOAD", &library).env("GATE", &gate).env("THREAD", format!("loop-{shard}"));
     single.spawn(command);
