@@ -39,6 +39,10 @@ impl ClusterVersion {
     pub(crate) const CATALOG: Self = Self(19);
     /// A sorted listing and the feed name the keys that they read.
     pub(crate) const LOOKUPS: Self = Self(19);
+    /// A transaction can compare integers.
+    pub const NUMERIC_CONDITIONS: Self = Self(19);
+    /// Strong keys can be listed in descending order.
+    pub const DESCENDING_LISTS: Self = Self(19);
     /// The highest version that this release supports.
     pub const NEWEST: Self = Self::KEPT_WRITES;
 

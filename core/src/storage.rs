@@ -193,6 +193,13 @@ pub trait Storage {
     /// Returns [`StorageError`] if the range cannot be read. A corrupt row whose key is known is not an error.
     fn scan(&self, space: Space, from: &[u8], to: Option<&[u8]>, limit: PageLimit) -> Result<Page, StorageError>;
 
+    /// Returns the last `count` keys from `from` (inclusive) to `to` (exclusive), in descending order. Keys of removed
+    /// rows may be among them, which bounds the work.
+    ///
+    /// # Errors
+    /// As [`Self::scan`].
+    fn last_keys(&self, space: Space, from: &[u8], to: &[u8], count: usize) -> Result<Vec<Bytes>, StorageError>;
+
     /// Makes a batch visible atomically and returns its sequence number. It is not durable yet.
     ///
     /// # Errors
@@ -420,6 +427,11 @@ impl Storage for MemoryStore {
             page.rows.push((Bytes::copy_from_slice(key), row.clone()));
         }
         Ok(page)
+    }
+
+    fn last_keys(&self, space: Space, from: &[u8], to: &[u8], count: usize) -> Result<Vec<Bytes>, StorageError> {
+        let rows = self.space(space).range::<[u8], _>((Bound::Included(from), Bound::Excluded(to.max(from))));
+        Ok(rows.rev().take(count).map(|(key, _)| Bytes::copy_from_slice(key.borrow())).collect())
     }
 
     fn apply(&mut self, batch: Batch) -> Result<Seq, StorageError> {

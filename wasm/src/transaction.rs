@@ -32,13 +32,15 @@ struct ConditionBody {
     key: Option<String>,
     revision: Option<f64>,
     exists: Option<bool>,
+    at_least: Option<f64>,
+    at_most: Option<f64>,
     #[serde(with = "preserve")]
     value: JsValue,
 }
 
 impl Options for ConditionBody {
     const WHAT: &'static str = "the fields of a condition";
-    const NAMES: &'static [&'static str] = &["key", "revision", "exists", "value"];
+    const NAMES: &'static [&'static str] = &["key", "revision", "exists", "value", "at_least", "at_most"];
 }
 
 #[derive(Debug, Default, Deserialize)]
@@ -104,12 +106,27 @@ fn each<B: Options, T>(name: &str, list: &JsValue, parse: fn(B) -> Result<T, JsE
     }
 }
 
-fn condition(ConditionBody { key, revision, exists, value }: ConditionBody) -> Result<Condition, JsError> {
-    let (key, test) = match (key, revision, exists, !value.is_undefined()) {
-        (Some(key), Some(revision), None, false) => (key, has_revision("revision", revision)?),
-        (Some(key), None, Some(exists), false) => (key, Compare::Exists(exists)),
-        (Some(key), None, None, true) => (key, Compare::Value(json(&value)?)),
-        _ => return Err(invalid("a condition needs a key and exactly one of revision, value and exists")),
+fn condition(
+    ConditionBody { key, revision, exists, at_least, at_most, value }: ConditionBody,
+) -> Result<Condition, JsError> {
+    let bound = |name, given: Option<f64>, default| match given {
+        Some(given) => options::whole(name, given, -SAFE_INTEGER_MAX..=SAFE_INTEGER_MAX).map_err(invalid),
+        None => Ok(default),
+    };
+    let (key, test) = match (key, revision, exists, !value.is_undefined(), at_least.or(at_most).is_some()) {
+        (Some(key), Some(revision), None, false, false) => (key, has_revision("revision", revision)?),
+        (Some(key), None, Some(exists), false, false) => (key, Compare::Exists(exists)),
+        (Some(key), None, None, true, false) => (key, Compare::Value(json(&value)?)),
+        (Some(key), None, None, false, true) => {
+            let min = bound("at_least", at_least, i64::MIN)?;
+            let max = bound("at_most", at_most, i64::MAX)?;
+            (key, Compare::Between { min, max })
+        }
+        _ => {
+            return Err(invalid(
+                "a condition needs a key and exactly one of revision, value and exists, or else at_least, at_most or both",
+            ));
+        }
     };
     Ok(Condition { key: strong_key(&key)?, test })
 }

@@ -284,7 +284,9 @@ export interface WatchOptions extends ClientOptions {
   since: number;
 }
 export interface Transaction { if?: Condition[]; then?: Step[]; else?: Step[] }
-export type Condition = { key: string } & ({ revision: number } | { value: Json } | { exists: boolean });
+export type Condition = { key: string } & (
+  | { revision: number } | { value: Json } | { exists: boolean } | { at_least: number; at_most?: number } | { at_most: number }
+);
 /** `renew` with `ttl_s: null` removes the TTL. */
 export type Step =
   | { get: string }

@@ -136,6 +136,14 @@ pub enum Compare {
     Exists(bool),
     /// The key has this revision and expiry time.
     Version(KeyVersion),
+    /// The key holds an integer within these inclusive bounds. An absent key counts as 0, and any other value fails the
+    /// transaction.
+    Between {
+        /// The lower bound.
+        min: i64,
+        /// The upper bound.
+        max: i64,
+    },
 }
 
 /// One operation of a transaction.
@@ -252,7 +260,9 @@ impl Transaction {
         }
         let tested = self.conditions.iter().map(|condition| match &condition.test {
             Compare::Value(value) => condition.key.0.len() + value.bytes.len(),
-            Compare::Revision(_) | Compare::Exists(_) | Compare::Version(_) => condition.key.0.len(),
+            Compare::Revision(_) | Compare::Exists(_) | Compare::Version(_) | Compare::Between { .. } => {
+                condition.key.0.len()
+            }
         });
         // One key is free, so that any value that can be written can also be written conditionally.
         let free = self.conditions.first().map_or(0, |condition| condition.key.0.len());
@@ -307,8 +317,8 @@ pub enum TransactionError {
         /// The size of its keys and values in bytes.
         bytes: u64,
     },
-    /// The value to add to is not an integer, or the sum overflows 64 bits.
-    #[error("cannot add to {0:?}: its value is not an integer, or the sum would overflow")]
+    /// The value to add to or to compare is not an integer, or the sum overflows 64 bits.
+    #[error("the value of {:?} is not an integer, or would overflow 64 bits. Nothing was changed", .0.text())]
     NoNumber(StrongKey),
     /// The existing values of its keys are too large in total.
     #[error(
@@ -332,7 +342,7 @@ pub enum TransactionError {
         keys: usize,
     },
     /// A program wrote a key that it had not declared.
-    #[error("the request writes {0:?} without declaring it. Nothing was changed")]
+    #[error("the request writes {:?} without declaring it. Nothing was changed", .0.text())]
     UndeclaredKey(StrongKey),
 }
 

@@ -94,9 +94,26 @@ pub enum StrongQuery {
     },
     /// Reads the catalog of the Redis keys. Responds with [`ResponsePayload::Catalog`].
     Catalog(CatalogQuery),
+    /// Like [`Self::List`], from the end of the range.
+    ListDescending {
+        /// The key range.
+        range: KeyRange,
+        /// The point in time to read at.
+        at: ReadConsistency,
+        /// The maximum number of keys.
+        limit: u32,
+    },
 }
 
 impl StrongQuery {
+    /// Returns the point in time of a read that can choose one.
+    pub(crate) const fn read_at(&self) -> Option<ReadConsistency> {
+        match self {
+            Self::Get { at, .. } | Self::List { at, .. } | Self::ListDescending { at, .. } => Some(*at),
+            _ => None,
+        }
+    }
+
     /// Returns whether the request becomes a log entry.
     #[must_use]
     pub const fn is_proposal(&self) -> bool {
@@ -133,7 +150,8 @@ pub type Changed = (Revision, Vec<(StrongKey, Option<Stored>)>);
 pub struct KeyPage {
     /// The keys, in order.
     pub keys: Vec<(StrongKey, Stored)>,
-    /// The start of the next page, or `None` after the last one. An empty page may still have a next one.
+    /// The start of the next page, or its exclusive end in descending order; `None` after the last one. An empty page
+    /// may still have a next one.
     pub next: Option<Bytes>,
 }
 

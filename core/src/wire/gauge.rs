@@ -24,6 +24,7 @@ const GROWN: &[(&str, u32, ClusterVersion)] = &[
     ("StrongMessage", 18, ClusterVersion::KEPT_WRITES),
     ("StrongQuery", 9, ClusterVersion::CATALOG),
     ("ResponsePayload", 7, ClusterVersion::CATALOG),
+    ("Compare", 4, ClusterVersion::NUMERIC_CONDITIONS),
     ("StrongError", 10, ClusterVersion::KEPT_WRITES),
 ];
 

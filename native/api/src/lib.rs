@@ -52,7 +52,7 @@ pub use self::error::*;
 pub use self::events::*;
 pub use self::eventual::*;
 pub use self::feed::*;
-pub use self::fields::present;
+pub use self::fields::{present, whole};
 pub use self::gossip::*;
 pub use self::health::*;
 pub use self::history::*;

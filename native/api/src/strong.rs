@@ -85,7 +85,7 @@ pub struct StrongListResponse<K> {
     pub revision: u64,
     /// The keys with their values.
     pub keys: Vec<K>,
-    /// The key to pass as `from` for the next page; null on the last page.
+    /// The key to pass for the next page as `from`, or with `reverse` as `to`; null on the last page.
     pub next: Option<String>,
 }
 
@@ -105,6 +105,12 @@ pub struct StrongDeletePrefixResponse {
 pub struct WatchEvent<'a> {
     /// The revision, which is also the id of the event.
     pub revision: u64,
+    /// True for a page of the keys that exist at the revision, with `initial=true`. Such an event has no id.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub initial: bool,
+    /// True for the event without changes that follows those pages: together they replace all keys known before.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub ready: bool,
     /// The changes of the watched keys.
     #[serde(borrow)]
     pub changes: Vec<WatchChange<'a>>,

@@ -33,7 +33,8 @@ fn steps<'de, D: Deserializer<'de>, T: Deserialize<'de>>(deserializer: D) -> Res
     }
 }
 
-/// A condition on a strong key. It has exactly one of `revision`, `exists`, `value` and `value_base64`.
+/// A condition on a strong key. It has exactly one of `revision`, `exists`, `value` and `value_base64`, or else
+/// `at_least`, `at_most` or both.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct TransactionCondition<'a> {
@@ -45,6 +46,12 @@ pub struct TransactionCondition<'a> {
     /// True if the key must exist, false if it must not.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub exists: Option<bool>,
+    /// The smallest integer that the key may hold; an absent key counts as 0.
+    #[serde(default, deserialize_with = "whole", skip_serializing_if = "Option::is_none")]
+    pub at_least: Option<i64>,
+    /// The largest integer that the key may hold; an absent key counts as 0.
+    #[serde(default, deserialize_with = "whole", skip_serializing_if = "Option::is_none")]
+    pub at_most: Option<i64>,
     /// The key's expected value, byte for byte: any JSON.
     #[serde(borrow, default, deserialize_with = "present", skip_serializing_if = "Option::is_none")]
     pub value: Option<&'a RawValue>,

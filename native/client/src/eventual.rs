@@ -1,12 +1,13 @@
 //! Reads and writes of single eventual keys.
 
-use std::ops::{Bound, RangeBounds};
+use std::ops::RangeBounds;
 use std::time::Duration;
 
 use crate::api::{DeletePrefixResponse, encoded};
 use crate::client::Client;
 use crate::error::Error;
 use crate::keys::Keys;
+use crate::names::half_open;
 use crate::request::{ReadOptions, Request, WriteOptions};
 use crate::response::{found, parse, written_context};
 use crate::transport::Response;
@@ -91,16 +92,8 @@ impl Client {
     /// are listed: pass `..` for all, or for example `"user:100".."user:200"`.
     #[must_use]
     pub fn sorted_keys<'a>(&self, prefix: &str, range: impl RangeBounds<&'a str>) -> Keys {
-        // No text lies between a key and that key followed by NUL.
-        let text = |bound: Bound<&&str>, shifts_included: bool| match bound {
-            Bound::Unbounded => None,
-            Bound::Included(key) if shifts_included => Some(format!("{key}\0")),
-            Bound::Excluded(key) if !shifts_included => Some(format!("{key}\0")),
-            Bound::Included(key) | Bound::Excluded(key) => Some((*key).to_owned()),
-        };
         let prefix = prefix.to_owned();
-        let from = text(range.start_bound(), false);
-        let to = text(range.end_bound(), true);
+        let (from, to) = half_open(&range);
         Keys::new(self.clone(), move |after| Request::list(&prefix, after).sorted(from.as_deref(), to.as_deref()))
     }
 

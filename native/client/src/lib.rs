@@ -79,5 +79,5 @@ pub mod raw {
     pub use crate::layout::Layout;
     pub use crate::names::{check_key, check_token, position};
     pub use crate::request::Request;
-    pub use crate::response::parse;
+    pub use crate::response::{decode, parse};
 }

@@ -1,6 +1,7 @@
 //! Validation of keys and tokens before they are sent, and the position of a key on the ring.
 
 use sha2::{Digest as _, Sha256};
+use std::ops::{Bound, RangeBounds};
 
 /// The longest key, in bytes.
 const KEY_BYTES_MAX: usize = 1_024;
@@ -39,4 +40,16 @@ pub fn check_token(token: &str) -> Result<(), String> {
 #[must_use]
 pub fn position(key: &str) -> u32 {
     u32::from_be_bytes(*Sha256::digest(key).first_chunk().expect("a SHA-256 has 32 bytes"))
+}
+
+/// Returns the inclusive start and the exclusive end of a range of keys.
+pub(crate) fn half_open<'a>(range: &impl RangeBounds<&'a str>) -> (Option<String>, Option<String>) {
+    // No text lies between a key and that key followed by NUL.
+    let text = |bound: Bound<&&str>, shifts_included: bool| match bound {
+        Bound::Unbounded => None,
+        Bound::Included(key) if shifts_included => Some(format!("{key}\0")),
+        Bound::Excluded(key) if !shifts_included => Some(format!("{key}\0")),
+        Bound::Included(key) | Bound::Excluded(key) => Some((*key).to_owned()),
+    };
+    (text(range.start_bound(), false), text(range.end_bound(), true))
 }

@@ -164,6 +164,13 @@ impl Request {
         self
     }
 
+    /// Makes a write of bytes store them with this content type. Only so does JSON keep its surrounding whitespace.
+    #[must_use]
+    pub fn with_content_type(mut self, content_type: &str) -> Self {
+        self.set("content_type", Some(encoded(content_type)));
+        self
+    }
+
     /// Builds a request for a page of the keys with a prefix, with their values.
     #[must_use]
     pub fn list_with_values(prefix: &str, after: Option<&str>, limit: usize) -> Self {

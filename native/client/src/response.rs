@@ -63,7 +63,7 @@ pub(crate) fn found(response: &Response) -> Result<Found, Error> {
 }
 
 /// Decodes a value in a JSON response.
-pub(crate) fn decode(
+pub fn decode(
     StoredValue { crdt_type, value, value_base64, content_type, .. }: StoredValue<'_>,
 ) -> Result<Value, Error> {
     if let Some((kind, json)) = crdt_type.zip(value) {

@@ -1,7 +1,7 @@
 //! Finds free ports on 127.0.0.1.
 
 use std::io;
-use std::net::{Ipv4Addr, TcpStream};
+use std::net::{Ipv4Addr, TcpListener, TcpStream};
 use std::ops::Range;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
@@ -11,6 +11,8 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 pub struct Ports(Range<u16>);
 
 impl Ports {
+    /// For `quorate dev`.
+    pub const DEV: Self = Self(10_000..12_000);
     /// For the judge.
     pub const JUDGE: Self = Self(12_000..19_000);
     /// For the process tests.
@@ -29,6 +31,18 @@ impl Ports {
         let candidate = |_| range.clone().nth((start + TAKEN.fetch_add(count.into(), Ordering::Relaxed)) % range.len());
         let first = range.clone().filter_map(candidate).find(|first| (*first..first + count).all(is_free));
         first.ok_or_else(|| io::Error::other(format!("no {count} consecutive ports in {range:?} are free")))
+    }
+
+    /// Like [`Self::take`], but binds the first port, so that it loses no race with another process that does the same.
+    pub(crate) fn bind_first_of(&self, count: u16) -> io::Result<TcpListener> {
+        let mut failure = None;
+        for _ in self.0.clone() {
+            match TcpListener::bind((Ipv4Addr::LOCALHOST, self.take(count)?)) {
+                Err(error) if error.kind() == io::ErrorKind::AddrInUse => failure = Some(error),
+                result => return result,
+            }
+        }
+        Err(failure.expect("the range is not empty"))
     }
 }
 

@@ -9,7 +9,8 @@ use std::path::{Path, PathBuf};
 use std::process::{Child, Command, ExitStatus, Stdio};
 use std::time::{Duration, Instant};
 
-use rustix::process::{Pid, Signal, kill_process};
+use rustix::io::retry_on_intr;
+use rustix::process::{Pid, Signal, WaitId, WaitIdOptions, kill_process, waitid};
 
 use crate::poll::poll;
 
@@ -32,6 +33,15 @@ pub fn serve(binary: impl AsRef<OsStr>, id: &str, port: u16, directory: &Path, s
 #[must_use]
 pub fn redis_flags([strong, eventual]: [u16; 2]) -> [String; 4] {
     ["--redis-port".into(), strong.to_string(), "--redis-eventual-port".into(), eventual.to_string()]
+}
+
+/// On Linux, kills the process of a command when the calling thread ends, also by SIGKILL.
+pub(crate) fn die_with_parent(_command: &mut Command) {
+    // SAFETY: the closure makes one system call, and allocates nothing.
+    #[cfg(target_os = "linux")]
+    unsafe {
+        _command.pre_exec(|| Ok(rustix::process::set_parent_process_death_signal(Some(Signal::KILL))?));
+    }
 }
 
 /// Returns the path of libfaketime, if it is installed. In `LD_PRELOAD`, it gives a process a wrong clock.
@@ -65,6 +75,21 @@ impl Process {
             kill_process(Pid::from_child(&self.0), signal)?;
         }
         Ok(())
+    }
+
+    /// Stops the process, and waits until all its threads have stopped. On a busy machine they run on for a while.
+    pub fn pause(&self) -> io::Result<()> {
+        let pid = Pid::from_child(&self.0);
+        kill_process(pid, Signal::STOP)?;
+        // The state is not consumed, so a repeated pause returns too.
+        let options = WaitIdOptions::STOPPED | WaitIdOptions::EXITED | WaitIdOptions::NOWAIT;
+        retry_on_intr(|| waitid(WaitId::Pid(pid), options))?;
+        Ok(())
+    }
+
+    /// Continues a stopped process.
+    pub fn resume(&mut self) -> io::Result<()> {
+        self.signal(Signal::CONT)
     }
 
     /// Waits for the process to exit. Returns `None` if it still runs after `timeout`.

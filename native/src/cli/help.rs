@@ -7,12 +7,12 @@ use clap::builder::StyledStr;
 
 /// The headings, each with the names of its commands.
 const GROUPS: [(&str, &[&str]); 8] = [
-    ("Run a node", &["serve", "demo"]),
+    ("Run a node", &["serve", "dev", "demo"]),
     ("Read and write eventual keys", &["get", "put", "delete", "keys", "counter", "set", "map", "expire", "persist"]),
     ("Use strong keys and locks", &["strong", "lock"]),
     ("Inspect a cluster", &["status", "health", "members", "ring", "events", "audit"]),
     ("Change a cluster", &["layout", "join", "leave", "remove", "replace", "upgrade"]),
-    ("Back up, copy and repair data", &["backup", "restore", "import", "mirror", "changes", "repair", "fork"]),
+    ("Back up, copy and repair data", &["backup", "restore", "load", "import", "mirror", "changes", "repair", "fork"]),
     ("Measure and explore", &["bench", "sim", "record", "page"]),
     ("Completions", &["completions"]),
 ];

@@ -8,6 +8,7 @@ pub(crate) mod commands;
 mod console;
 mod copy;
 pub(crate) mod demo;
+mod dev;
 mod help;
 mod hyphens;
 mod import;
@@ -80,6 +81,12 @@ enum Command {
     /// A dead node is evicted after 5 s. Exit code 0: no acknowledged write was lost, and every failed request
     /// succeeded within a second of retries. 1: either check failed, or the demo could not continue. 130: interrupted.
     Demo(DemoArguments),
+    /// Run a local cluster for an application's tests, with faults on command.
+    ///
+    /// Once it is ready, one line of JSON lists the nodes and their addresses. Each line of standard input is a command:
+    /// kill ID, restart ID, pause ID, resume ID, isolate ID or heal. The response is `ok` or `error: ...`. At the end of
+    /// the input, or on a signal, the nodes are stopped and their data is deleted.
+    Dev(dev::DevArguments),
     /// Measure the throughput and latency of a running cluster.
     ///
     /// Connections are spread over all endpoints. Latencies cover successful operations; failures are counted and not
@@ -129,6 +136,11 @@ enum Command {
     /// Keys that exist in the cluster are replaced, and no key is deleted. So it is safe to run again, until applications
     /// write to the cluster. Keys that do not fit are named, the rest is imported, and the exit code is 1.
     Import(Box<import::ImportArguments>),
+    /// Write the keys of a JSON Lines file.
+    ///
+    /// Keys that exist are kept, so it is safe to run again. Lines that fail are named, the rest is loaded, and the exit
+    /// code is 1.
+    Load(commands::load::LoadArguments),
     /// Follow the change feed of eventual keys, and print each response as a line of JSON.
     ///
     /// The cluster needs `quorate layout apply --feed-retention`. The exit code is 1 if changes may be missing.
@@ -194,6 +206,9 @@ pub fn run() -> ExitCode {
         Command::Serve(arguments) => serve_node(*arguments),
         Command::Sim(arguments) => simulate(&arguments),
         Command::Demo(arguments) => block_on(demo::run(&arguments, &mut Stdout)),
+        Command::Dev(arguments) => {
+            dev::run(&arguments, &mut Stdout).map_or_else(|error| fail(&error, 1), |()| ExitCode::SUCCESS)
+        }
         Command::Bench(arguments) => block_on(bench::run(&arguments, &mut Stdout).map_ok(|()| ExitCode::SUCCESS)),
         Command::Lock(arguments) => commands::lock::run(&arguments),
         Command::Completions { shell } => complete(shell),
@@ -206,6 +221,7 @@ pub fn run() -> ExitCode {
             Ok(source) => block_on(import::run(&arguments, &source)),
             Err(error) => fail(&error, USAGE),
         },
+        Command::Load(arguments) => run_client(false, commands::load::run(arguments, &mut Stdout)),
         Command::Changes(arguments) => run_client(true, commands::changes::run(arguments, &mut Stdout)),
         Command::Mirror(arguments) => run_client(false, mirror::run(*arguments, &mut Stdout)),
         Command::Audit(command) => {

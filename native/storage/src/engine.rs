@@ -8,13 +8,15 @@ use quorate_core::storage::StorageError;
 use rustix::io::Errno;
 
 use super::rows::Rows;
-use super::table::Table;
+use super::table::{Table, Tail};
 
 /// The terms of a row count. Summing them may take as long as reading the rows.
 pub(super) type Count = Box<dyn Iterator<Item = Result<u64, StorageError>> + Send>;
 
 /// An iterator over keys and rows, in key order.
 pub(super) type Stored<'a> = Box<dyn Iterator<Item = Result<(Bytes, Bytes), StorageError>> + 'a>;
+
+pub(super) type Keys = Result<Vec<Bytes>, StorageError>;
 
 /// An open database, shared between threads. It corrects single flipped bits in its files, and reports worse corruption
 /// to its volume. Reads never wait for the fsyncs of a merge or a compaction.
@@ -24,6 +26,9 @@ pub(super) trait Engine: Send + Sync {
 
     /// Reads rows from `from` (inclusive) to `to` (exclusive and greater than `from`; `None` is unbounded).
     fn range(&self, table: Table, from: &[u8], to: Option<&[u8]>) -> Result<Stored<'_>, StorageError>;
+
+    /// Reads the last keys of a range that is not empty, in descending order. Removed keys may be among them.
+    fn last_keys(&self, tail: &Tail) -> Keys;
 
     /// Like [`Self::get`], but returns `None` instead of waiting for the disk or reporting an error.
     fn get_cached(&self, _: Table, _key: &[u8]) -> Option<Option<Bytes>> {

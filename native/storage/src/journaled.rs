@@ -13,14 +13,14 @@ use super::CacheSize;
 use super::bits::wide;
 use super::change::Change;
 use super::compression::decompress;
-use super::engine::Engine;
+use super::engine::{Engine, Keys};
 use super::gaps::Gaps;
 use super::journal::{Journal, PreviousGeneration, Record, Unsynced};
 use super::locked;
 use super::row_cache::RowCache;
 use super::rows::{self, PageBuilder, Part, Rows};
 use super::source::{Direct, Row, Source, TableVersion};
-use super::table::{Table, Write};
+use super::table::{Table, Tail, Write};
 use super::values::{Folder, MEDIUM_BYTES, Pointer, Values};
 use super::volume::Volume;
 use crate::blocking::blocking;
@@ -270,6 +270,22 @@ impl<F: Folder> Journaled<F> {
     /// Reads rows from `from` (inclusive) as stored, with pointers in place of large rows.
     pub(super) fn scan_raw(&self, table: Table, from: &[u8], limit: PageLimit) -> Result<Page, StorageError> {
         self.page(&Direct, table, from, None, limit, |_, row| Ok(Some(row)))
+    }
+
+    /// Returns the last keys of a range in descending order, with those of some removed rows.
+    pub(super) fn last_keys(&self, source: &impl Source, tail: &Tail) -> Keys {
+        if tail.to <= tail.from {
+            return Ok(Vec::new());
+        }
+        let unflushed = locked(&self.unflushed);
+        let mut keys: Vec<_> = unflushed.rows.last_keys(tail).chain(unflushed.merging.last_keys(tail)).collect();
+        let merges = unflushed.merge_count;
+        drop(unflushed);
+        keys.extend(source.tail(merges, tail, || self.engine.last_keys(tail))?);
+        keys.sort_unstable_by(|a, b| b.cmp(a));
+        keys.dedup();
+        keys.truncate(tail.count);
+        Ok(keys)
     }
 
     /// Returns the pointer under a key that was written recently.

@@ -61,8 +61,8 @@ use prefetch::Prefetcher;
 pub use salvage::Salvaged;
 pub use schedule::Writer;
 pub use settings::{Durability, StorageKind};
-use source::WithoutValues;
-use table::Table;
+use source::{Direct, WithoutValues};
+use table::{Table, Tail};
 use values::{Directory, LARGE_BYTES};
 use volume::Volume;
 
@@ -375,6 +375,16 @@ impl Storage for Store {
             (Rows::Memory(rows), _) => locked(rows).scan(space, from, to, limit),
         };
         page.inspect_err(|error| self.count_corruption(error))
+    }
+
+    fn last_keys(&self, space: Space, from: &[u8], to: &[u8], count: usize) -> Result<Vec<Bytes>, StorageError> {
+        let table = Table::of(space, from);
+        let keys = match (&self.rows, self.prefetcher()) {
+            (_, Some(prefetcher)) => prefetcher.last_keys(Tail::new(table, from, to, count)),
+            (Rows::Disk(disk), None) => disk.engine.last_keys(&Direct, &Tail::new(table, from, to, count)),
+            (Rows::Memory(rows), None) => locked(rows).last_keys(space, from, to, count),
+        };
+        keys.inspect_err(|error| self.count_corruption(error))
     }
 
     fn apply(&mut self, mut batch: Batch) -> Result<Seq, StorageError> {

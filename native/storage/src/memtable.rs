@@ -96,7 +96,11 @@ impl Changes {
     }
 
     /// Returns the changes from `from` (inclusive) to `to` (exclusive; `None` is unbounded), in order.
-    pub(super) fn range<'a>(&'a self, from: &'a [u8], to: Option<&'a [u8]>) -> impl Iterator<Item = &'a Change> {
+    pub(super) fn range<'a>(
+        &'a self,
+        from: &'a [u8],
+        to: Option<&'a [u8]>,
+    ) -> impl DoubleEndedIterator<Item = &'a Change> {
         self.root.range(from, to)
     }
 }
@@ -142,7 +146,11 @@ impl Node {
         }
     }
 
-    fn range<'a>(&'a self, from: &'a [u8], to: Option<&'a [u8]>) -> Box<dyn Iterator<Item = &'a Change> + 'a> {
+    fn range<'a>(
+        &'a self,
+        from: &'a [u8],
+        to: Option<&'a [u8]>,
+    ) -> Box<dyn DoubleEndedIterator<Item = &'a Change> + 'a> {
         let at = self.shared.len();
         // A bound that diverges within the common prefix lies before or after all keys of this node.
         let first = match from.get(..at) {
@@ -196,7 +204,7 @@ impl Slot {
     }
 
     /// Returns the changes from `from` (inclusive) to `to` (exclusive), in order.
-    fn range<'a>(&'a self, from: &'a [u8], to: Option<&'a [u8]>) -> impl Iterator<Item = &'a Change> {
+    fn range<'a>(&'a self, from: &'a [u8], to: Option<&'a [u8]>) -> impl DoubleEndedIterator<Item = &'a Change> {
         let (few, many) = match self {
             Self::One(change) => (std::slice::from_ref(change), None),
             Self::Few(changes) => (&changes[..], None),

@@ -9,7 +9,7 @@ use quorate_core::storage::{Page, PageLimit, StorageError};
 use super::change::Change;
 use super::gaps::{GAP_TOMBSTONES, successor};
 use super::memtable::Changes;
-use super::table::Table;
+use super::table::{Table, Tail};
 
 /// The changes of all tables.
 #[derive(Debug, Default)]
@@ -31,6 +31,12 @@ impl Rows {
     /// Returns the changes of a table, in order.
     pub(super) fn of(&self, table: Table) -> impl Iterator<Item = (&[u8], Option<&[u8]>)> {
         self.tables[table.number()].to_vec().into_iter().map(|change| (change.key(), change.row()))
+    }
+
+    /// Returns the last keys of a range that were set or removed.
+    pub(super) fn last_keys<'a>(&'a self, tail: &'a Tail) -> impl Iterator<Item = Bytes> {
+        let changes = self.tables[tail.table.number()].range(&tail.from, Some(&tail.to));
+        changes.rev().take(tail.count).map(|change| Bytes::copy_from_slice(change.key()))
     }
 
     /// Returns the changes of all tables.

@@ -1,10 +1,10 @@
-//! The three kinds of disk reads beneath the in-memory rows. A source makes them, or supplies earlier results.
+//! The kinds of disk reads beneath the in-memory rows. A source makes them, or supplies earlier results.
 
 use bytes::Bytes;
 use quorate_core::storage::StorageError;
 
-use super::engine::Stored;
-use super::table::Table;
+use super::engine::{Keys, Stored};
+use super::table::{Table, Tail};
 use super::values::Pointer;
 
 pub(super) type Row = Result<Option<Bytes>, StorageError>;
@@ -31,6 +31,10 @@ pub(super) trait Source {
         _to: Option<&[u8]>,
         read: impl FnOnce() -> Range<'a>,
     ) -> Range<'a> {
+        read()
+    }
+
+    fn tail(&self, _merges: u64, _: &Tail, read: impl FnOnce() -> Keys) -> Keys {
         read()
     }
 

@@ -78,3 +78,18 @@ impl Write {
         Ok(writes)
     }
 }
+
+/// A request for the last `count` keys from `from` (inclusive) to `to` (exclusive).
+#[derive(Clone, PartialEq, Eq, Hash)]
+pub(super) struct Tail {
+    pub(super) table: Table,
+    pub(super) from: Bytes,
+    pub(super) to: Bytes,
+    pub(super) count: usize,
+}
+
+impl Tail {
+    pub(super) fn new(table: Table, from: &[u8], to: &[u8], count: usize) -> Self {
+        Self { table, from: Bytes::copy_from_slice(from), to: Bytes::copy_from_slice(to), count }
+    }
+}

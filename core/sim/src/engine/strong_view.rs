@@ -155,6 +155,7 @@ fn operation_of(query: &StrongQuery) -> Option<(OperationKind, &StrongKey, Optio
             _ => None,
         },
         StrongQuery::List { .. }
+        | StrongQuery::ListDescending { .. }
         | StrongQuery::Watch { .. }
         | StrongQuery::Events { .. }
         | StrongQuery::Recover { .. }

@@ -2,6 +2,7 @@
 //! decides when.
 
 use alloc::collections::BTreeSet;
+use alloc::vec::Vec;
 use core::ops::Bound;
 use core::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 
@@ -358,6 +359,18 @@ impl Storage for SimStore {
         Ok(page)
     }
 
+    fn last_keys(&self, space: Space, from: &[u8], to: &[u8], count: usize) -> Result<Vec<Bytes>, StorageError> {
+        if self.unreadable {
+            return Err(failing());
+        }
+        if self.slow_reads.misses(to) {
+            return Ok(Vec::new());
+        }
+        let keys = self.memory.last_keys(space, from, to, count)?;
+        self.note_cost(StepCost { rows: keys.len(), ..StepCost::default() });
+        Ok(keys)
+    }
+
     fn apply(&mut self, batch: Batch) -> Result<Seq, StorageError> {
         if !self.accepts(batch.space) {
             return Err(StorageError::Full);
@@ -447,7 +460,7 @@ mod tests {
             }
             let torn = store.crash(&mut rng);
             let rows = store.memory().len(Space::Objects);
-            let names: alloc::vec::Vec<_> = store.memory().rows(Space::Objects).map(|(key, _)| key).collect();
+            let names: Vec<_> = store.memory().rows(Space::Objects).map(|(key, _)| key).collect();
             assert_eq!(names, [b"a", b"b", b"c"][..rows], "a prefix");
             assert_eq!(torn, rows == 1 || rows == 2);
             left[rows] += 1;

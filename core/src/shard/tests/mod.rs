@@ -86,6 +86,10 @@ impl Storage for Disk {
         self.rows.scan(space, from, to, limit).inspect(|page| self.rows_read.update(|rows| rows + page.rows.len()))
     }
 
+    fn last_keys(&self, space: Space, from: &[u8], to: &[u8], count: usize) -> Result<Vec<Bytes>, StorageError> {
+        self.rows.last_keys(space, from, to, count)
+    }
+
     fn apply(&mut self, batch: Batch) -> Result<Seq, StorageError> {
         if self.full { Err(StorageError::Full) } else { self.rows.apply(batch) }
     }

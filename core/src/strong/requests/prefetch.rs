@@ -101,9 +101,9 @@ impl Requests {
 fn key_count(request: &Request) -> usize {
     let keys = match &request.query {
         StrongQuery::Read { keys, .. } => keys.len(),
-        StrongQuery::List { limit, .. } | StrongQuery::Catalog(CatalogQuery::Names { limit, .. }) => {
-            (*limit).min(PAGE.rows) as usize
-        }
+        StrongQuery::List { limit, .. }
+        | StrongQuery::ListDescending { limit, .. }
+        | StrongQuery::Catalog(CatalogQuery::Names { limit, .. }) => (*limit).min(PAGE.rows) as usize,
         StrongQuery::Catalog(CatalogQuery::Sample { .. }) => PAGE.rows as usize,
         StrongQuery::Transact { transaction, .. } => transaction.keys(),
         _ if let Some(program) = request.program() => program.keys.len() + program.watched.len(),
@@ -140,10 +140,15 @@ fn prefetch<S: Storage>(map: &StateMachine, storage: &S, request: &Request) -> u
         StrongQuery::Get { key, at: ReadConsistency::At(at) } => {
             _ = (map.time_of(storage, *at), map.get(storage, key, *at));
         }
-        StrongQuery::List { range, limit, at } => {
+        query @ (StrongQuery::List { range, limit, at } | StrongQuery::ListDescending { range, limit, at }) => {
             let at = if let ReadConsistency::At(revision) = at { *revision } else { map.state.revision };
+            let limit = PageLimit { rows: (*limit).clamp(1, PAGE.rows), ..PAGE };
             let _ = map.time_of(storage, at);
-            bytes += map.prefetch_list(storage, range, at, PageLimit { rows: (*limit).clamp(1, PAGE.rows), ..PAGE });
+            let page = match query {
+                StrongQuery::List { .. } => map.prefetch_list(storage, range, at, limit),
+                _ => map.list_descending(storage, range, at, limit).unwrap_or_default(),
+            };
+            bytes += page.keys.iter().map(|(_, stored)| stored.value.bytes.len()).sum::<usize>();
         }
         StrongQuery::Catalog(query) => _ = map.query_catalog(storage, query),
         StrongQuery::Run { program, .. } => {

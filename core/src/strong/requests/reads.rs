@@ -17,10 +17,7 @@ use crate::transaction::{ReadConsistency, ResponsePayload, Stored, StrongError, 
 
 /// Returns whether a query is served from this replica, and not forwarded to the leader.
 pub(super) fn serves_read(replica: &Replica, query: &StrongQuery) -> bool {
-    let may_be_stale = matches!(
-        query,
-        StrongQuery::Get { at: ReadConsistency::Stale, .. } | StrongQuery::List { at: ReadConsistency::Stale, .. }
-    );
+    let may_be_stale = query.read_at() == Some(ReadConsistency::Stale);
     !query.is_proposal() && replica.is_readable(may_be_stale)
 }
 
@@ -28,7 +25,8 @@ pub(super) fn serves_read(replica: &Replica, query: &StrongQuery) -> bool {
 pub(super) fn needs_no_read_index(replica: &Replica, query: &StrongQuery) -> bool {
     let last = replica.state_machine().state.revision;
     match query {
-        StrongQuery::Get { at, .. } | StrongQuery::List { at, .. } => match at {
+        StrongQuery::Get { at, .. } | StrongQuery::List { at, .. } | StrongQuery::ListDescending { at, .. } => match at
+        {
             ReadConsistency::Now => false,
             ReadConsistency::Stale => true,
             ReadConsistency::At(revision) => *revision <= last,
@@ -143,6 +141,9 @@ impl Requests {
             Some(StrongQuery::List { range, at, .. }) => {
                 replica.state_machine().first_key(&context.storage, range, *at)
             }
+            Some(StrongQuery::ListDescending { range, at, .. }) => {
+                replica.state_machine().last_key(&context.storage, range, *at)
+            }
             _ => None,
         };
         self.pending.fail_over(context, replica, number, error, key)
@@ -157,8 +158,7 @@ impl Requests {
         let Some(request) = self.pending.get(number) else { return Ok(()) };
         let (map, last) = (replica.state_machine(), replica.state_machine().state.revision);
         let revision = match &request.query {
-            StrongQuery::Get { at: ReadConsistency::At(revision), .. }
-            | StrongQuery::List { at: ReadConsistency::At(revision), .. } => *revision,
+            query if let Some(ReadConsistency::At(revision)) = query.read_at() => revision,
             StrongQuery::Watch { since: Some(revision), .. } => *revision,
             _ => last,
         };
@@ -187,9 +187,13 @@ impl Requests {
                 );
                 ResponsePayload::Key(stored)
             }
-            StrongQuery::List { range, limit, .. } => {
-                let (rows, made_ms) = ((*limit).clamp(1, PAGE.rows), made_ms()?);
-                let mut page = map.list(&context.storage, range, revision, PageLimit { rows, ..PAGE })?;
+            query @ (StrongQuery::List { range, limit, .. } | StrongQuery::ListDescending { range, limit, .. }) => {
+                let made_ms = made_ms()?;
+                let limit = PageLimit { rows: (*limit).clamp(1, PAGE.rows), ..PAGE };
+                let mut page = match query {
+                    StrongQuery::List { .. } => map.list(&context.storage, range, revision, limit)?,
+                    _ => map.list_descending(&context.storage, range, revision, limit)?,
+                };
                 page.keys.retain(|(_, stored)| !map.is_expired(stored, made_ms));
                 ResponsePayload::Keys(page)
             }

@@ -96,6 +96,79 @@ impl StateMachine {
         key_of(&row).ok().filter(|_| content.is_empty())
     }
 
+    /// Like [`Self::list`], from the end of the range.
+    pub(in crate::strong) fn list_descending<S: Storage>(
+        &self,
+        storage: &S,
+        range: &KeyRange,
+        at: Revision,
+        limit: PageLimit,
+    ) -> Result<KeyPage, StorageError> {
+        let (keys, reaches_start) = self.last_keys(storage, range, at, limit.rows)?;
+        let mut page = KeyPage::default();
+        let mut bytes = 0;
+        for key in keys {
+            if bytes >= limit.bytes as usize {
+                return Ok(page);
+            }
+            let found = match self.get(storage, &key, at) {
+                Err(StorageError::Corrupt(_)) if page.next.is_some() => return Ok(page),
+                result => result?,
+            };
+            page.next = Some(key.as_bytes().clone());
+            if let Some(stored) = found {
+                bytes += key.as_bytes().len() + stored.value.bytes.len();
+                page.keys.push((key, stored));
+            }
+        }
+        if reaches_start {
+            page.next = None;
+        }
+        Ok(page)
+    }
+
+    /// Returns the first key of a range that [`Self::list_descending`] reads.
+    pub(in crate::strong) fn last_key<S: Storage>(
+        &self,
+        storage: &S,
+        range: &KeyRange,
+        at: ReadConsistency,
+    ) -> Option<StrongKey> {
+        let at = if let ReadConsistency::At(revision) = at { revision } else { self.state.revision };
+        self.last_keys(storage, range, at, 1).ok()?.0.pop()
+    }
+
+    /// Returns the last keys of a range that may exist at a revision, in descending order, and whether they are all.
+    fn last_keys<S: Storage>(
+        &self,
+        storage: &S,
+        range: &KeyRange,
+        at: Revision,
+        count: u32,
+    ) -> Result<(Vec<StrongKey>, bool), StorageError> {
+        let is_past = at < self.state.revision;
+        let count = if is_past { count.min(PAST_KEYS_MAX) } else { count } as usize;
+        let now =
+            storage.last_keys(Space::Strong, &self.row_of_now(&range.from), &self.row_of_now(range.end()), count)?;
+        let mut keys = now.iter().map(key_of).collect::<Result<Vec<_>, _>>()?;
+        // Below the last key that a table has returned, that table may have others.
+        let mut floor = keys.get(count - 1).cloned();
+        if is_past {
+            let from = self.generation.first_past(&range.from);
+            let past = storage.last_keys(Space::Strong, &from, &self.generation.first_past(range.end()), count)?;
+            let key_of_past = |row| read_past(row).ok_or_else(|| StorageError::Corrupt("a history row".into()));
+            let past = past.iter().map(|row| Ok(key_of_past(row)?.0)).collect::<Result<Vec<_>, StorageError>>()?;
+            floor = floor.max(past.get(count - 1).cloned());
+            keys.extend(past);
+            keys.sort_unstable_by(|a, b| b.cmp(a));
+            keys.dedup();
+        }
+        let reaches_start = floor.is_none() && keys.len() <= count;
+        keys.retain(|key| floor.as_ref().is_none_or(|floor| key >= floor));
+        keys.truncate(count);
+        Ok((keys, reaches_start))
+    }
+
     fn row_of_now(&self, key: &[u8]) -> Vec<u8> {
         self.generation.row(Table::Now, &[key])
     }

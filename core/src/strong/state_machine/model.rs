@@ -208,14 +208,19 @@ impl Model {
             return Ok(());
         }
         let live = |key| self.now().get(key).filter(|stored| !is_due(stored, self.clock_ms));
-        let succeeded = transaction.conditions.iter().all(|condition| holds(condition, live(&condition.key)));
-        let ops = if succeeded { &transaction.then } else { &transaction.otherwise };
+        let succeeded = succeeds(transaction, live);
+        let ops = match succeeded {
+            Ok(true) => &transaction.then[..],
+            Ok(false) => &transaction.otherwise,
+            Err(_) => &[],
+        };
         let keys = transaction.conditions.iter().map(|condition| &condition.key).chain(ops.iter().map(Op::key));
         let read = keys.filter(|key| !corrupt.contains(key)).filter_map(|key| self.now().get_key_value(key));
         let read: BTreeMap<&StrongKey, &Stored> = read.collect();
         if read.values().map(|stored| stored.value.bytes.len()).sum::<usize>() > limits::TRANSACTION_READ_BYTES_MAX {
             return Err(TransactionError::ReadsTooMuch);
         }
+        succeeded?;
         let expired = read.into_iter().filter(|(_, stored)| is_due(stored, self.clock_ms));
         self.remove(&expired.map(|(key, _)| key.clone()).collect::<Vec<_>>());
         Ok(())
@@ -224,7 +229,7 @@ impl Model {
     /// Applies a transaction, and returns its outcome.
     pub fn execute(&mut self, transaction: &Transaction) -> Result<Outcome, TransactionError> {
         let mut keys = self.now().clone();
-        let succeeded = transaction.conditions.iter().all(|condition| holds(condition, keys.get(&condition.key)));
+        let succeeded = succeeds(transaction, |key| keys.get(key))?;
         let revision = self.revision().next();
         let (mut changed, mut results) = (false, Vec::new());
         for op in if succeeded { &transaction.then } else { &transaction.otherwise } {
@@ -244,9 +249,7 @@ impl Model {
                     OpResult::Deleted(keys.remove(key).is_some())
                 }
                 Op::Add { key, amount } => {
-                    let text =
-                        known.as_ref().map_or_else(|| "0".into(), |known| String::from_utf8_lossy(&known.value.bytes));
-                    let sum = text.parse::<i64>().ok().and_then(|number| number.checked_add(*amount));
+                    let sum = number(key, known.as_ref())?.checked_add(*amount);
                     let sum = sum.ok_or_else(|| TransactionError::NoNumber(key.clone()))?;
                     let deadline_ms = known.as_ref().and_then(|known| known.deadline_ms);
                     let value = Value::json(sum.to_string());
@@ -274,13 +277,29 @@ impl Model {
     }
 }
 
-/// Returns `true` if a condition holds for the stored key.
-pub fn holds(Condition { test, .. }: &Condition, stored: Option<&Stored>) -> bool {
-    match (test, stored) {
-        (Compare::Exists(exists), stored) => *exists == stored.is_some(),
-        (Compare::Revision(revision), Some(stored)) => stored.revision == *revision,
-        (Compare::Value(value), Some(stored)) => stored.value == *value,
-        (Compare::Version(version), Some(stored)) => stored.version() == *version,
-        (_, None) => false,
+/// Returns `true` if all conditions of a transaction hold for the stored keys.
+///
+/// # Errors
+/// If one compares a value that is not an integer.
+pub fn succeeds<'a, 'b>(
+    transaction: &'a Transaction,
+    stored: impl Fn(&'a StrongKey) -> Option<&'b Stored>,
+) -> Result<bool, TransactionError> {
+    let mut succeeds = true;
+    for Condition { key, test } in &transaction.conditions {
+        succeeds &= match (test, stored(key)) {
+            (Compare::Exists(exists), stored) => *exists == stored.is_some(),
+            (Compare::Between { min, max }, stored) => *min <= number(key, stored)? && number(key, stored)? <= *max,
+            (Compare::Revision(revision), Some(stored)) => stored.revision == *revision,
+            (Compare::Value(value), Some(stored)) => stored.value == *value,
+            (Compare::Version(version), Some(stored)) => stored.version() == *version,
+            (_, None) => false,
+        };
     }
+    Ok(succeeds)
+}
+
+fn number(key: &StrongKey, stored: Option<&Stored>) -> Result<i64, TransactionError> {
+    let text = stored.map_or_else(|| "0".into(), |stored| String::from_utf8_lossy(&stored.value.bytes));
+    text.parse().map_err(|_| TransactionError::NoNumber(key.clone()))
 }

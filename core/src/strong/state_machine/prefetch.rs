@@ -10,7 +10,7 @@ use super::rows::Table;
 use super::state::StateMachine;
 use crate::limits;
 use crate::storage::{PageLimit, Space, Storage};
-use crate::transaction::{KeyRange, Revision, Transaction};
+use crate::transaction::{KeyPage, KeyRange, Revision, Transaction};
 
 /// The expiry index is loaded ahead of the clock, but not far: renewed TTLs leave many storage tombstones there.
 const EXPIRY_AHEAD_MS: u64 = 4_000;
@@ -101,21 +101,19 @@ impl StateMachine {
         let _ = self.next_expiry_batch(storage, from, clock_ms);
     }
 
-    /// Prefetches a page of [`Self::list`]. At a past revision, that finds each key with a scan of its own. Returns the
-    /// size of its values.
+    /// Prefetches a page of [`Self::list`]. At a past revision, that finds each key with a scan of its own.
     pub(in crate::strong) fn prefetch_list<S: Storage>(
         &self,
         storage: &S,
         range: &KeyRange,
         at: Revision,
         limit: PageLimit,
-    ) -> usize {
+    ) -> KeyPage {
         if at < self.state.revision {
             let rows = limit.rows.min(limits::STEP_ROWS_MAX) + 1;
             self.prefetch_table(storage, Table::Now, &self.generation.row(Table::Now, &[&range.from]), rows);
             self.prefetch_table(storage, Table::Past, &self.generation.first_past(&range.from), 2 * rows);
         }
-        let page = self.list(storage, range, at, limit).unwrap_or_default();
-        page.keys.iter().map(|(_, stored)| stored.value.bytes.len()).sum()
+        self.list(storage, range, at, limit).unwrap_or_default()
     }
 }

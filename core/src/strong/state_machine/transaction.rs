@@ -37,14 +37,15 @@ impl ReadSet {
         }
     }
 
-    fn holds(&self, Condition { key, test }: &Condition) -> bool {
+    fn holds(&self, Condition { key, test }: &Condition) -> Result<bool, TransactionError> {
         let current = self.get(key);
-        match test {
+        Ok(match test {
             Compare::Revision(revision) => current.is_some_and(|stored| stored.revision == *revision),
             Compare::Value(value) => current.is_some_and(|stored| stored.value == *value),
             Compare::Version(version) => current.is_some_and(|stored| stored.version() == *version),
             Compare::Exists(exists) => current.is_some() == *exists,
-        }
+            Compare::Between { min, max } => (*min..=*max).contains(&number_of(key, current)?),
+        })
     }
 }
 
@@ -94,7 +95,11 @@ impl StateMachine {
         for Condition { key, .. } in &transaction.conditions {
             self.read_key(buffer, &mut read, key)?;
         }
-        let succeeded = transaction.conditions.iter().all(|condition| read.holds(condition));
+        let mut succeeded = true;
+        // All are tested, so that their order does not decide whether a wrong value is reported.
+        for condition in &transaction.conditions {
+            succeeded &= read.holds(condition).map_err(Abort::Rejected)?;
+        }
         for op in if succeeded { &transaction.then } else { &transaction.otherwise } {
             let key = op.key();
             // Budget and expiry depend on the content, so all replicas must agree on the keys that they do not read.
@@ -168,8 +173,7 @@ impl Execution {
             Op::Get(_) => OpResult::Found(known),
             Op::Put { value, ttl_ms, .. } => OpResult::Put(self.set(key, known, value.clone(), deadline(ttl_ms))),
             Op::Add { amount, .. } => {
-                let number = known.as_ref().map_or(Some(0), |stored| number_of(&stored.value));
-                let sum = number.and_then(|number| number.checked_add(*amount));
+                let sum = number_of(key, known.as_ref())?.checked_add(*amount);
                 let sum = sum.ok_or_else(|| TransactionError::NoNumber(key.clone()))?;
                 let deadline_ms = known.as_ref().and_then(|stored| stored.deadline_ms);
                 self.set(key, known, Value::json(alloc::format!("{sum}")), deadline_ms);
@@ -209,7 +213,9 @@ impl Execution {
     }
 }
 
-/// Parses a value as an integer, in JSON or plain text.
-fn number_of(value: &Value) -> Option<i64> {
-    core::str::from_utf8(&value.bytes).ok()?.trim().parse().ok()
+/// Parses the value of a key as an integer, in JSON or plain text. An absent key counts as 0.
+fn number_of(key: &StrongKey, stored: Option<&Stored>) -> Result<i64, TransactionError> {
+    let Some(stored) = stored else { return Ok(0) };
+    let text = core::str::from_utf8(&stored.value.bytes).ok();
+    text.and_then(|text| text.trim().parse().ok()).ok_or_else(|| TransactionError::NoNumber(key.clone()))
 }

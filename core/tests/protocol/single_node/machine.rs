@@ -36,6 +36,10 @@ impl Storage for Disk {
         Ok(page)
     }
 
+    fn last_keys(&self, space: Space, from: &[u8], to: &[u8], count: usize) -> Result<Vec<Bytes>, StorageError> {
+        self.store.last_keys(space, from, to, count)
+    }
+
     fn apply(&mut self, batch: Batch) -> Result<Seq, StorageError> {
         if self.full { Err(StorageError::Full) } else { self.store.apply(batch) }
     }

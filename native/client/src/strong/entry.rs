@@ -103,6 +103,6 @@ pub(super) fn read(json: &[u8]) -> Result<Entry, Error> {
 
 /// Parses the changes of a revision.
 pub(super) fn read_event(json: &[u8]) -> Result<Event, Error> {
-    let WatchEvent { revision, changes } = parse(json)?;
+    let WatchEvent { revision, changes, .. } = parse(json)?;
     Ok(Event { revision, keys: changes.into_iter().map(KeyEvent::of).collect::<Result<_, _>>()? })
 }

@@ -1,5 +1,6 @@
 //! Listings of strong keys: a stream that fetches one page at a time, all at the revision of the first.
 
+use std::ops::RangeBounds;
 use std::pin::Pin;
 use std::task::{Context, Poll};
 
@@ -12,24 +13,53 @@ use super::entry::{Entry, read};
 use crate::api::{StrongListResponse, encoded};
 use crate::client::Client;
 use crate::error::Error;
+use crate::names::half_open;
 use crate::request::Request;
 use crate::response::parse;
+
+/// The keys that remain to be listed.
+#[derive(Default)]
+pub(super) struct Listing {
+    pub(super) prefix: String,
+    pub(super) from: Option<String>,
+    pub(super) to: Option<String>,
+    pub(super) is_reverse: bool,
+    pub(super) at: Option<u64>,
+}
+
+impl Listing {
+    pub(super) fn of<'a>(prefix: &str, range: impl RangeBounds<&'a str>) -> Self {
+        let (from, to) = half_open(&range);
+        Self { prefix: prefix.into(), from, to, ..Self::default() }
+    }
+
+    fn request(&self) -> Request {
+        let mut request = Request::get(format!("{ROOT}/list?prefix={}&", encoded(&self.prefix)));
+        request.set("from", self.from.as_deref().map(encoded));
+        request.set("to", self.to.as_deref().map(encoded));
+        request.set("reverse", self.is_reverse.then_some(true));
+        request.set("at", self.at);
+        request
+    }
+
+    fn resumed(self, next: String, revision: u64) -> Self {
+        let at = Some(revision);
+        if self.is_reverse { Self { to: Some(next), at, ..self } } else { Self { from: Some(next), at, ..self } }
+    }
+}
 
 /// The stream of keys returned by [`super::Strong::list`]. It ends after an error.
 pub struct Entries(BoxStream<'static, Result<Box<RawValue>, Error>>);
 
 impl Entries {
-    pub(super) fn new(client: Client, prefix: &str) -> Self {
-        let list = format!("{ROOT}/list?prefix={}&", encoded(prefix));
-        // The state is the target of the next page.
-        let pages = try_unfold(Some(list.clone()), move |target| {
+    pub(super) fn new(client: Client, listing: Listing) -> Self {
+        let pages = try_unfold(Some(listing), move |listing| {
             let client = client.clone();
-            let list = list.clone();
             async move {
-                let Some(target) = target else { return Ok(None) };
-                let response = client.execute(Request::get(target), None).await?;
+                let Some(listing) = listing else { return Ok(None) };
+                let response = client.execute(listing.request(), None).await?;
                 let StrongListResponse::<Box<RawValue>> { revision, keys, next } = parse(&response.body)?;
-                let next = next.map(|key| format!("{list}from={}&at={revision}&", encoded(&key)));
+                let next = next.map(|key| listing.resumed(key, revision));
                 Ok::<_, Error>(Some((iter(keys.into_iter().map(Ok)), next)))
             }
         });

@@ -8,12 +8,14 @@ mod transaction;
 mod waiter;
 mod watch;
 
+use std::ops::RangeBounds;
 use std::time::{Duration, Instant};
 
 use hyper::{Method, StatusCode};
 
 pub use self::entry::{Change, Entry, Event, KeyChange, KeyEvent};
 pub use self::list::Entries;
+use self::list::Listing;
 pub use self::lock::Lock;
 pub use self::transaction::{Condition, Outcome, Step, StepResult, Transaction};
 #[doc(hidden)]
@@ -212,7 +214,27 @@ impl Strong {
     /// Lists the keys with a prefix in key order, from a consistent snapshot.
     #[must_use]
     pub fn list(&self, prefix: &str) -> Entries {
-        Entries::new(self.0.clone(), prefix)
+        self.list_range(prefix, ..)
+    }
+
+    /// As [`Self::list`], for the keys in a range such as `"order/100".."order/200"`.
+    #[must_use]
+    pub fn list_range<'a>(&self, prefix: &str, range: impl RangeBounds<&'a str>) -> Entries {
+        Entries::new(self.0.clone(), Listing::of(prefix, range))
+    }
+
+    /// As [`Self::list_range`], in descending order. Pass `..` for all keys with the prefix.
+    #[must_use]
+    #[doc(alias = "descending")]
+    pub fn list_reverse<'a>(&self, prefix: &str, range: impl RangeBounds<&'a str>) -> Entries {
+        Entries::new(self.0.clone(), Listing { is_reverse: true, ..Listing::of(prefix, range) })
+    }
+
+    /// Returns the keys with a prefix at the current revision, and all their changes after it.
+    pub async fn watch_initial(&self, prefix: &str) -> Result<(Entries, Changes), Error> {
+        let changes = self.watch(prefix, None).await?;
+        let listing = Listing { at: Some(changes.revision()), ..Listing::of(prefix, ..) };
+        Ok((Entries::new(self.0.clone(), listing), changes))
     }
 
     /// Watches the keys with a prefix for changes after the revision `since`, or from now on. Once this returns, no

@@ -37,6 +37,10 @@ pub enum Condition {
     Revision(String, u64),
     /// It has this value, byte for byte.
     Value(String, Value),
+    /// It holds this integer or a larger one. An absent key counts as 0, and any other value fails the transaction.
+    AtLeast(String, i64),
+    /// It holds this integer or a smaller one, by the same rules.
+    AtMost(String, i64),
 }
 
 /// A step of a transaction.
@@ -111,8 +115,9 @@ impl Outcome {
 
 /// Returns the fields `value`, `value_base64` and `content_type`. JSON is passed through verbatim.
 fn value_fields(value: &Value) -> (Option<&RawValue>, Option<String>, Option<String>) {
-    match value.is_json().then(|| serde_json::from_slice(&value.bytes)) {
-        Some(Ok(json)) => (Some(json), None, None),
+    match value.is_json().then(|| serde_json::from_slice::<&RawValue>(&value.bytes)) {
+        // `value` cannot preserve surrounding whitespace.
+        Some(Ok(json)) if json.get().len() == value.bytes.len() => (Some(json), None, None),
         _ => (None, Some(STANDARD.encode(&value.bytes)), Some(value.content_type.clone())),
     }
 }
@@ -129,6 +134,8 @@ impl Condition {
             Self::Exists(key) => TransactionCondition { exists: Some(true), ..on(key) },
             Self::Absent(key) => TransactionCondition { exists: Some(false), ..on(key) },
             Self::Revision(key, revision) => TransactionCondition { revision: Some(*revision), ..on(key) },
+            Self::AtLeast(key, min) => TransactionCondition { at_least: Some(*min), ..on(key) },
+            Self::AtMost(key, max) => TransactionCondition { at_most: Some(*max), ..on(key) },
             Self::Value(key, value) => {
                 let (value, value_base64, content_type) = value_fields(value);
                 TransactionCondition { value, value_base64, content_type, ..on(key) }

@@ -8,16 +8,18 @@ use axum::extract::{Request, State};
 use axum::middleware;
 use axum::response::{IntoResponse as _, Response};
 use axum::routing::{delete, get, post, put};
-use hyper::Method;
+use hyper::{Method, Uri};
 use quorate_api as api;
 use schemars::JsonSchema;
 
 use super::cluster::{events, gossip, layout, limits, members, status, upgrade};
+use super::common::error::ApiError;
+use super::common::query::Query;
 use super::diagnostics::{health, merkle, metrics, metrics_history, profile, replicas};
 use super::eventual::{batch, changes, copy, kv, list, mirrors, single_key};
 use super::middleware::access::{self, Gate};
 use super::middleware::relay::NODE;
-use super::spec::route::{Access, Kind, Parameter, Route, TIMEOUT, deletes, posts, puts, reads};
+use super::spec::route::{Access, Kind, Parameter, Route, TIMEOUT, Tag, deletes, posts, puts, reads};
 use super::spec::{openapi, schema};
 use super::transport::server::RequestHandler;
 use super::ui::{assets, websocket, whoami};
@@ -60,8 +62,16 @@ const TTL: Parameter = Parameter("ttl_s", Kind::Whole, "TTL in seconds; by defau
 const TTL_UNIT: Parameter =
     Parameter("ttl_unit", Kind::Text, "ms: every ttl_s in the request is in milliseconds; defaults to s");
 
-const READ: &[Parameter] = &[R, PR, SLOPPY, REGIONS, TIMEOUT];
-const PUT: &[Parameter] = &[WRITE_R, W, PW, SLOPPY, REGIONS, TIMEOUT, TTL, MERGED, CONTEXT, IDEMPOTENCY];
+const RAW: Parameter = Parameter("raw", Kind::Flag, "true: return the stored bytes, with their content type");
+const CONTENT_TYPE: Parameter = Parameter(
+    "content_type",
+    Kind::Text,
+    "store the body as it is, with this content type, whatever the Content-Type header says",
+);
+
+const READ: &[Parameter] = &[RAW, R, PR, SLOPPY, REGIONS, TIMEOUT];
+const SET: &[Parameter] = &[WRITE_R, W, PW, SLOPPY, REGIONS, TIMEOUT, TTL, MERGED, CONTEXT, IDEMPOTENCY];
+const PUT: &[Parameter] = &[WRITE_R, W, PW, SLOPPY, REGIONS, TIMEOUT, TTL, MERGED, CONTENT_TYPE, CONTEXT, IDEMPOTENCY];
 const CHANGE: &[Parameter] = &[
     WRITE_R,
     W,
@@ -99,13 +109,15 @@ const IDEMPOTENCY_NUMBER: Parameter = Parameter(
     "sequence number for consecutive requests that share an Idempotency-Key; only the latest is deduplicated",
 );
 const STRONG_READ: &[Parameter] = &[
+    RAW,
     Parameter("at", Kind::Whole, "read as of this revision"),
     Parameter("stale", Kind::Flag, "true: read from this node's replica alone, which may be stale"),
     TIMEOUT,
     IF_MATCH,
     Parameter("If-None-Match", Kind::Text, "an ETag: the response is 304 if the key still has this revision"),
 ];
-const STRONG_PUT: &[Parameter] = &[TTL, TIMEOUT, IF_MATCH, IF_NONE_MATCH, IDEMPOTENCY, IDEMPOTENCY_NUMBER];
+const STRONG_PUT: &[Parameter] =
+    &[TTL, CONTENT_TYPE, TIMEOUT, IF_MATCH, IF_NONE_MATCH, IDEMPOTENCY, IDEMPOTENCY_NUMBER];
 const STRONG_DELETE: &[Parameter] = &[TIMEOUT, IF_MATCH, IF_NONE_MATCH, IDEMPOTENCY, IDEMPOTENCY_NUMBER];
 
 /// The rights of a prefix-limited token on routes that take a key, or a prefix.
@@ -122,18 +134,15 @@ const LAYOUT: Parameter =
     Parameter("X-Quorate-Layout", Kind::Whole, "the node's layout version, if this header of the request had another");
 const FALLBACK: Parameter =
     Parameter("X-Quorate-Fallback", Kind::Text, "the fallback nodes that counted towards the quorum, comma-separated");
-const TTL_LEFT: Parameter = Parameter(
-    "X-Quorate-Ttl-S",
-    Kind::Whole,
-    "the remaining TTL in seconds, if the raw value was requested with Accept: application/octet-stream",
-);
+const TTL_LEFT: Parameter =
+    Parameter("X-Quorate-Ttl-S", Kind::Whole, "the remaining TTL in seconds, if the raw value was requested");
 const ETAG: Parameter = Parameter("ETag", Kind::Text, "the key's revision in quotes, for If-Match and If-None-Match");
 
 impl Route {
     /// Describes a route that reads one eventual key.
     const fn eventual_read(self, parameters: &'static [Parameter]) -> Self {
         let route = self.with(parameters).limited(OWN_KEYS);
-        route.returns::<api::ReadResponse<'_>>().sets(&[NEXT_CONTEXT, LAYOUT, FALLBACK, TTL_LEFT])
+        route.returns::<api::ReadResponse<'_>>().or_bytes().sets(&[NEXT_CONTEXT, LAYOUT, FALLBACK, TTL_LEFT])
     }
 
     /// Describes a route that writes or deletes one eventual key, with a body of type `T`.
@@ -145,8 +154,11 @@ impl Route {
 
 /// The route table.
 pub(crate) const ROUTES: &[Route] = &[
-    reads(DATA, Access::Read, || get(single_key::get), "Read an eventual key.").eventual_read(READ),
+    reads(DATA, Access::Read, || get(single_key::get), "Read an eventual key.")
+        .named(Tag::Eventual, "get_key")
+        .eventual_read(READ),
     puts(DATA, Access::Write, || put(single_key::put), "Write an eventual key.")
+        .named(Tag::Eventual, "put_key")
         .eventual_write::<api::PutRequest<'_>>(PUT)
         .takes_responses()
         .or_bytes(),
@@ -156,8 +168,10 @@ pub(crate) const ROUTES: &[Route] = &[
         || post(single_key::post),
         "Change a counter, set or map, or the TTL of an eventual key.",
     )
+    .named(Tag::Eventual, "change_key")
     .eventual_write::<api::ChangeRequest<'_>>(CHANGE),
     deletes(DATA, Access::Write, || delete(single_key::delete), "Delete an eventual key, if it exists.")
+        .named(Tag::Eventual, "delete_key")
         .eventual_write::<api::DeleteRequest>(WRITE)
         .takes_responses(),
     posts(
@@ -166,6 +180,7 @@ pub(crate) const ROUTES: &[Route] = &[
         || post(batch::execute),
         "Read, write, change and delete up to 1,000 eventual keys in one batch; writes need the write role.",
     )
+    .named(Tag::Eventual, "run_batch")
     .with(BATCH)
     .limited("only keys under the token's prefixes; operations on other keys fail individually")
     .body::<api::BatchRequest<'_>>()
@@ -178,6 +193,7 @@ pub(crate) const ROUTES: &[Route] = &[
         || post(copy::execute),
         "Write up to 1,000 whole eventual keys, with their siblings and expiry times.",
     )
+    .named(Tag::Copies, "copy_keys")
     .with(COPY)
     .limited("only keys under the token's prefixes; operations on other keys fail individually")
     .body::<api::CopyRequest<'_>>()
@@ -185,15 +201,18 @@ pub(crate) const ROUTES: &[Route] = &[
     .returns::<api::CopyResponse>()
     .sets(&[LAYOUT]),
     reads(api::MIRRORS, Access::Read, || get(mirrors::list), "List the clusters that are mirrored into a prefix.")
+        .named(Tag::Copies, "list_mirrors")
         .with(MIRRORS)
         .limited(OWN_PREFIX)
         .returns::<api::MirrorsResponse>(),
     posts(api::MIRRORS, Access::Write, || post(mirrors::claim), "Claim a prefix on this node for a mirror, for 5 s.")
+        .named(Tag::Copies, "claim_mirror")
         .with(MIRRORS)
         .limited(OWN_PREFIX)
         .body::<api::MirrorClaim>()
         .returns::<api::MirrorClaimResponse>(),
     reads("/api/v1/keys", Access::Read, || get(list::list), "List eventual keys, in ring order or sorted.")
+        .named(Tag::Eventual, "list_keys")
         .with(list::LIST)
         .limited(OWN_PREFIX)
         .returns::<api::ListResponse<api::ListItem<'_>>>(),
@@ -203,6 +222,7 @@ pub(crate) const ROUTES: &[Route] = &[
         || delete(list::delete),
         "Delete one page of eventual keys by prefix; repeat with the returned cursor until it is null.",
     )
+    .named(Tag::Eventual, "delete_keys")
     .with(list::DELETE)
     .returns::<api::DeletePrefixResponse>(),
     reads(
@@ -211,6 +231,7 @@ pub(crate) const ROUTES: &[Route] = &[
         || get(changes::changes),
         "Get the eventual keys that have changed since a cursor.",
     )
+    .named(Tag::Eventual, "get_changes")
     .with(changes::PARAMETERS)
     .limited(OWN_PREFIX)
     .returns::<api::FeedResponse<api::FeedEntry<'_>>>(),
@@ -220,18 +241,20 @@ pub(crate) const ROUTES: &[Route] = &[
         || get(replicas::gathered),
         "Get the version of an eventual key that each of its owners holds.",
     )
+    .named(Tag::Diagnostics, "get_replicas")
     .with(&[KEY])
     .limited(OWN_KEYS)
     .returns::<api::ReplicasResponse>(),
     reads(replicas::LOCAL, Access::Read, || get(replicas::local), "Get the version of an eventual key on this node.")
+        .named(Tag::Diagnostics, "get_local_replica")
         .with(&[KEY])
         .limited(OWN_KEYS)
         .returns::<api::LocalReplicaResponse>(),
     posts("/kv/set", Access::Write, || post(kv::set), "Write the eventual key given in the body.")
-        .eventual_write::<api::KvSetRequest<'_>>(PUT)
+        .eventual_write::<api::KvSetRequest<'_>>(SET)
         .takes_responses(),
     reads("/kv/get", Access::Read, || get(kv::get), "Read the eventual key given in the query.")
-        .eventual_read(&[KEY, R, PR, SLOPPY, REGIONS, TIMEOUT]),
+        .eventual_read(&[KEY, RAW, R, PR, SLOPPY, REGIONS, TIMEOUT]),
     posts("/kv/delete", Access::Write, || post(kv::delete), "Delete the eventual key given in the query or body.")
         .eventual_write::<api::KvDeleteRequest>(DELETE_BY_KEY)
         .takes_responses(),
@@ -241,11 +264,14 @@ pub(crate) const ROUTES: &[Route] = &[
     reads("/kv/stats", Access::Read, || get(kv::stats), "Get this node's storage statistics.")
         .returns::<api::KvStatsResponse>(),
     reads(STRONG_DATA, Access::Read, || get(strong::get), "Read a strong key.")
+        .named(Tag::Strong, "get_strong_key")
         .with(STRONG_READ)
         .limited(OWN_KEYS)
         .returns::<api::StrongEntry<'_>>()
+        .or_bytes()
         .sets(&[ETAG, TTL_LEFT]),
     puts(STRONG_DATA, Access::Write, || put(strong::put), "Write a strong key.")
+        .named(Tag::Strong, "put_strong_key")
         .with(STRONG_PUT)
         .limited(OWN_KEYS)
         .body::<api::StrongPutRequest<'_>>()
@@ -254,10 +280,12 @@ pub(crate) const ROUTES: &[Route] = &[
         .returns::<api::StrongPutResponse<'_>>()
         .sets(&[ETAG]),
     deletes(STRONG_DATA, Access::Write, || delete(strong::delete), "Delete a strong key.")
+        .named(Tag::Strong, "delete_strong_key")
         .with(STRONG_DELETE)
         .limited(OWN_KEYS)
         .returns::<api::StrongDeleteResponse<'_>>(),
     reads(STRONG_COLLECTION, Access::Read, || get(strong::read_part), "Read a part of a Redis collection of any size.")
+        .named(Tag::Copies, "read_collection")
         .with(strong::READ_PART)
         .limited(OWN_KEYS)
         .returns::<api::CollectionPart>(),
@@ -267,12 +295,14 @@ pub(crate) const ROUTES: &[Route] = &[
         || post(strong::upload),
         "Upload pages of a large Redis collection, as a restore does.",
     )
+    .named(Tag::Copies, "upload_collection")
     .with(&[TIMEOUT])
     .limited(OWN_KEYS)
     .body::<api::CollectionUpload>()
     .writes_keys()
     .returns::<api::CollectionUploadResponse>(),
     reads("/api/v1/strong/list", Access::Read, || get(strong::list), "List strong keys and their values in key order.")
+        .named(Tag::Strong, "list_strong_keys")
         .with(strong::LIST)
         .limited(OWN_PREFIX)
         .returns::<api::StrongListResponse<api::StrongEntry<'_>>>(),
@@ -282,6 +312,7 @@ pub(crate) const ROUTES: &[Route] = &[
         || get(strong::summary),
         "List strong keys in key order, with the content type, size and TTL of each.",
     )
+    .named(Tag::Strong, "summarize_strong_keys")
     .with(strong::LIST)
     .limited(OWN_PREFIX)
     .returns::<api::StrongListResponse<api::KeySummary>>(),
@@ -291,6 +322,7 @@ pub(crate) const ROUTES: &[Route] = &[
         || delete(strong::delete_all),
         "Delete one page of strong keys by prefix; repeat until `next` is null.",
     )
+    .named(Tag::Strong, "delete_strong_keys")
     .with(strong::DELETE_ALL)
     .limited(OWN_PREFIX)
     .returns::<api::StrongDeletePrefixResponse>(),
@@ -300,6 +332,7 @@ pub(crate) const ROUTES: &[Route] = &[
         || post(strong::transact),
         "Compare, read and write strong keys in one atomic transaction; writes need the write role.",
     )
+    .named(Tag::Strong, "run_transaction")
     .with(&[TIMEOUT, IDEMPOTENCY, IDEMPOTENCY_NUMBER, TTL_UNIT])
     .limited(OWN_KEYS)
     .body::<api::TransactionRequest<'_>>()
@@ -311,6 +344,7 @@ pub(crate) const ROUTES: &[Route] = &[
         || get(strong::watch),
         "Watch strong keys for changes, as server-sent events.",
     )
+    .named(Tag::Strong, "watch_strong_keys")
     .with(strong::WATCH)
     .limited(OWN_PREFIX)
     .content_type("text/event-stream")
@@ -321,6 +355,7 @@ pub(crate) const ROUTES: &[Route] = &[
         || get(strong::status),
         "Get the status of the Raft group: its leader, its members and their replication lag.",
     )
+    .named(Tag::Status, "get_strong_status")
     .with(&[NODE, TIMEOUT])
     .returns::<api::StrongStatusResponse>(),
     reads(
@@ -329,6 +364,7 @@ pub(crate) const ROUTES: &[Route] = &[
         || get(strong::log),
         "Get the latest entries of this node's Raft log, and the progress of each.",
     )
+    .named(Tag::Diagnostics, "get_raft_log")
     .with(&[
         Parameter("from", Kind::Whole, "the index of the first entry; defaults to the latest entries"),
         NODE,
@@ -341,6 +377,7 @@ pub(crate) const ROUTES: &[Route] = &[
         || post(strong::force),
         "Recover the strong keys after a permanent loss of quorum; may lose recent writes.",
     )
+    .named(Tag::Cluster, "recover_strong_keys")
     .body::<api::StrongForceRequest>()
     .returns::<api::StrongForceResponse>(),
     posts(
@@ -349,13 +386,16 @@ pub(crate) const ROUTES: &[Route] = &[
         || post(strong::advance),
         "Advance the revision of the strong keys and compact their history, as a restore does.",
     )
+    .named(Tag::Copies, "advance_revision")
     .with(strong::ADVANCE)
     .returns::<api::StrongAdvanceResponse>(),
     reads("/api/v1/status", Access::Read, || get(status::status), "Get the status of this node and the cluster.")
+        .named(Tag::Status, "get_status")
         .returns::<api::StatusResponse>(),
     reads("/status", Access::Read, || get(status::status), "Get the node and cluster status; alias of /api/v1/status.")
         .returns::<api::StatusResponse>(),
     reads("/api/v1/ring", Access::Read, || get(status::ring), "Get the hash ring, and optionally a key's owners.")
+        .named(Tag::Diagnostics, "get_ring")
         .with(&[
             Parameter("key", Kind::Text, "also return the owners and fallback nodes of this key"),
             Parameter("replicas", Kind::Flag, "true: also return the owners of each token's range"),
@@ -368,9 +408,11 @@ pub(crate) const ROUTES: &[Route] = &[
         || get(status::vector_clock),
         "List recent operations through this node, with their vector clocks.",
     )
+    .named(Tag::Diagnostics, "list_operations")
     .with(&[Parameter("since", Kind::Whole, "return only the events after this event id"), NODE])
     .returns::<api::VectorClockResponse>(),
     reads("/api/v1/whoami", Access::Read, || get(whoami::get), "Get the caller's token name, role and key prefixes.")
+        .named(Tag::Status, "get_caller")
         .with(&[
             Parameter("origin", Kind::Text, "the origin of the calling page; defaults to the Origin header"),
             TIMEOUT,
@@ -383,10 +425,12 @@ pub(crate) const ROUTES: &[Route] = &[
         || get(limits::get),
         "Get this node's limit for the size of a value, and its time.",
     )
+    .named(Tag::Status, "get_limits")
     .with(&[TIMEOUT])
     .limited("allowed")
     .returns::<api::LimitsResponse>(),
     reads("/api/v1/merkle-tree", Access::Read, || get(merkle::tree), "Get this node's Merkle trees.")
+        .named(Tag::Diagnostics, "get_merkle_tree")
         .with(&[
             Parameter("depth", Kind::Whole, "tree levels to return below the roots, 0 to 3; defaults to 1"),
             Parameter("prefix", Kind::Text, "return only ring positions with this hexadecimal prefix"),
@@ -406,6 +450,7 @@ pub(crate) const ROUTES: &[Route] = &[
         || get(merkle::compare),
         "Compare Merkle trees with another node, and list the keys on which their replicas differ.",
     )
+    .named(Tag::Diagnostics, "compare_merkle_trees")
     .returns::<api::MerkleCompareResponse>(),
     reads(
         "/api/v1/cluster/health",
@@ -413,6 +458,7 @@ pub(crate) const ROUTES: &[Route] = &[
         || get(health::gathered),
         "Get the health of every member, and where their views of the cluster disagree.",
     )
+    .named(Tag::Status, "get_cluster_health")
     .returns::<api::ClusterHealthResponse>(),
     reads(
         "/api/v1/cluster/history",
@@ -420,11 +466,14 @@ pub(crate) const ROUTES: &[Route] = &[
         || get(metrics_history::gathered),
         "Get the requests, errors, latency and hints of the last 15 minutes, summed over the members.",
     )
+    .named(Tag::Status, "get_history")
     .with(metrics_history::PARAMETERS)
     .returns::<api::HistoryResponse>(),
     reads("/api/v1/cluster/members", Access::Read, || get(members::list), "List the members and their ring ownership.")
+        .named(Tag::Cluster, "list_members")
         .returns::<api::ClusterMembersResponse>(),
     posts("/api/v1/cluster/members", Access::Admin, || post(members::change), "Add, remove or replace a node.")
+        .named(Tag::Cluster, "change_member")
         .body::<api::MemberChangeRequest>()
         .returns::<api::MemberChangeResponse>(),
     reads(
@@ -433,6 +482,7 @@ pub(crate) const ROUTES: &[Route] = &[
         || get(layout::show),
         "Get the layout: its owners, and the progress of rebalancing.",
     )
+    .named(Tag::Cluster, "get_layout")
     .returns::<api::LayoutResponse>(),
     // A plan changes nothing.
     posts(
@@ -441,12 +491,15 @@ pub(crate) const ROUTES: &[Route] = &[
         || post(layout::plan),
         "Preview the data movement that layout changes would cause (dry run).",
     )
+    .named(Tag::Cluster, "plan_layout")
     .body::<api::LayoutChanges>()
     .returns::<api::PlanResponse>(),
     posts("/api/v1/layout/apply", Access::Admin, || post(layout::apply), "Apply layout changes as one new version.")
+        .named(Tag::Cluster, "apply_layout")
         .body::<api::LayoutChanges>()
         .returns::<api::LayoutVersionResponse>(),
     posts("/api/v1/layout/revert", Access::Admin, || post(layout::revert), "Revert all layout changes in progress.")
+        .named(Tag::Cluster, "revert_layout")
         .returns::<api::LayoutVersionResponse>(),
     posts(
         "/api/v1/layout/force",
@@ -454,6 +507,7 @@ pub(crate) const ROUTES: &[Route] = &[
         || post(layout::force),
         "Force permanently lost nodes out of the layout, without the owners' agreement; may lose data.",
     )
+    .named(Tag::Cluster, "force_layout")
     .body::<api::LayoutForceRequest>()
     .returns::<api::LayoutVersionResponse>(),
     reads(
@@ -462,6 +516,7 @@ pub(crate) const ROUTES: &[Route] = &[
         || get(upgrade::status),
         "Get the cluster version, and the nodes that still run an older release.",
     )
+    .named(Tag::Cluster, "get_upgrade")
     .returns::<api::UpgradeResponse>(),
     posts(
         "/api/v1/upgrade/finish",
@@ -469,6 +524,7 @@ pub(crate) const ROUTES: &[Route] = &[
         || post(upgrade::finish),
         "Finish a rolling upgrade by raising the cluster version; nodes cannot be downgraded afterwards.",
     )
+    .named(Tag::Cluster, "finish_upgrade")
     .returns::<api::UpgradeResponse>(),
     reads(
         "/gossip/status",
@@ -476,6 +532,7 @@ pub(crate) const ROUTES: &[Route] = &[
         || get(gossip::status),
         "Get the member counts by state, and the gossip timing settings.",
     )
+    .named(Tag::Diagnostics, "get_gossip_status")
     .returns::<api::GossipStatusResponse>(),
     reads(
         "/gossip/members",
@@ -483,10 +540,13 @@ pub(crate) const ROUTES: &[Route] = &[
         || get(gossip::members),
         "List the members and their states, as seen by this node.",
     )
+    .named(Tag::Diagnostics, "list_gossip_members")
     .returns::<api::GossipMembersResponse>(),
     reads("/gossip/rumors", Access::Read, || get(gossip::rumors), "List the membership updates being gossiped.")
+        .named(Tag::Diagnostics, "list_rumors")
         .returns::<api::GossipRumorsResponse>(),
     posts("/gossip/join", Access::Admin, || post(gossip::join), "Join another node to the cluster.")
+        .named(Tag::Cluster, "join_node")
         .body::<api::JoinRequest>()
         .returns::<api::JoinResponse>(),
     posts(
@@ -495,6 +555,7 @@ pub(crate) const ROUTES: &[Route] = &[
         || post(members::leave),
         "Decommission this node: hand off its data and leave the cluster.",
     )
+    .named(Tag::Cluster, "leave_cluster")
     .with(&[
         Parameter("node_id", Kind::Text, "fail unless this is the node that receives the request"),
         Parameter("base", Kind::Whole, "fail unless this is the current layout version"),
@@ -502,10 +563,12 @@ pub(crate) const ROUTES: &[Route] = &[
     .status(202)
     .returns::<api::LeaveResponse>(),
     posts("/gossip/event", Access::Write, || post(events::fire), "Broadcast a user event to all members.")
+        .named(Tag::Events, "send_event")
         .body::<api::UserEventRequest>()
         .status(202)
         .returns::<api::UserEventResponse>(),
     reads("/gossip/events", Access::Read, || get(events::listen), "Stream user events, as server-sent events.")
+        .named(Tag::Events, "watch_events")
         .with(&[
             Parameter("name", Kind::Text, "return only events with this name"),
             Parameter("follow", Kind::Flag, "false: return the node's recent events, then end the stream"),
@@ -518,6 +581,7 @@ pub(crate) const ROUTES: &[Route] = &[
         || post(events::send_query),
         "Broadcast a query and collect the members' responses.",
     )
+    .named(Tag::Events, "send_query")
     .body::<api::QueryRequest>()
     .returns::<api::QueryResponse>(),
     reads(
@@ -526,6 +590,7 @@ pub(crate) const ROUTES: &[Route] = &[
         || get(status::health),
         "Liveness probe: succeeds while all of the node's threads make progress.",
     )
+    .named(Tag::Status, "check_liveness")
     .returns::<api::LivenessResponse>(),
     reads(
         "/ready",
@@ -533,12 +598,16 @@ pub(crate) const ROUTES: &[Route] = &[
         || get(status::ready),
         "Readiness probe: succeeds if the node serves requests and the next node may be stopped.",
     )
+    .named(Tag::Status, "check_readiness")
     .returns::<api::ReadinessResponse>(),
     reads("/metrics", Access::Read, || get(metrics::metrics), "Get this node's metrics in the Prometheus text format.")
+        .named(Tag::Status, "get_metrics")
         .content_type("text/plain"),
     reads("/debug/pprof", Access::Admin, || get(profile::index), "List the available profiles.")
+        .named(Tag::Diagnostics, "list_profiles")
         .content_type("text/plain"),
     reads("/debug/pprof/profile", Access::Admin, || get(profile::profile), "Record a CPU profile for `go tool pprof`.")
+        .named(Tag::Diagnostics, "record_cpu_profile")
         .with(&[Parameter("seconds", Kind::Whole, "profile duration in seconds, 1 to 60; defaults to 10")])
         .content_type("application/octet-stream"),
     reads("/ws", Access::Read, || get(websocket::watch), "Stream live events from the whole cluster over a WebSocket.")
@@ -547,7 +616,8 @@ pub(crate) const ROUTES: &[Route] = &[
             Parameter("since", Kind::Whole, "resume after this sequence number, if the node still can"),
         ])
         .status(101),
-    reads("/openapi.json", Access::Public, || get(document), "Get the OpenAPI description of the HTTP API."),
+    reads("/openapi.json", Access::Public, || get(document), "Get the OpenAPI description of the HTTP API.")
+        .with(&[Parameter("all", Kind::Flag, "true: also describe aliases, pages and internal routes")]),
     reads("/", Access::Public, || get(assets::dashboard), "Open the cluster dashboard.").content_type("text/html"),
     reads(
         "/playground",
@@ -566,13 +636,13 @@ pub(crate) const ROUTES: &[Route] = &[
 ];
 
 /// The handler of `/openapi.json`.
-async fn document() -> Response {
-    described()
+async fn document(uri: Uri) -> Result<Response, ApiError> {
+    Ok(described(Query::of(&uri)?.flag("all")?.unwrap_or(false)))
 }
 
 /// Returns the OpenAPI document. An async function that refers to the table would make its type depend on itself.
-fn described() -> Response {
-    openapi::document(ROUTES)
+fn described(has_all: bool) -> Response {
+    openapi::document(ROUTES, has_all)
 }
 
 /// Creates the access check of a route.

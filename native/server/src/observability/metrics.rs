@@ -322,7 +322,7 @@ impl Metrics {
     pub(crate) const fn strong_operation(query: &StrongQuery) -> &'static str {
         match query {
             StrongQuery::Get { .. } | StrongQuery::Read { .. } => "get",
-            StrongQuery::List { .. } | StrongQuery::Catalog(_) => "list",
+            StrongQuery::List { .. } | StrongQuery::ListDescending { .. } | StrongQuery::Catalog(_) => "list",
             StrongQuery::Transact { .. } | StrongQuery::Run { .. } => "transaction",
             StrongQuery::Recover { .. } => "force",
             StrongQuery::Advance { .. } => "advance",

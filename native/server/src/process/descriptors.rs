@@ -13,7 +13,7 @@ const CONNECTIONS_MIN: u64 = 64;
 const MACOS_OPEN_MAX: u64 = 10_240;
 
 /// Raises the soft limit as far as the system permits, and returns the number of connections that it allows.
-pub(crate) fn raise_limit() -> usize {
+pub fn raise_limit() -> usize {
     let limit = raise(getrlimit(Resource::Nofile), |limit| setrlimit(Resource::Nofile, limit).is_ok());
     let connections = connections_below(limit);
     tracing::debug!("allowing {connections} connections with a limit of {limit:?} open files");

@@ -1,7 +1,7 @@
 //! The node as a process of the operating system: signals, reloading files, resource limits and scheduling.
 
 pub mod allocator;
-pub(crate) mod descriptors;
+pub mod descriptors;
 pub mod memory;
 pub mod reload;
 pub mod signals;

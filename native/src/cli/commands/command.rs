@@ -40,7 +40,7 @@ pub(crate) enum ClientCommand {
     Get {
         /// The key
         key: String,
-        /// Print only the stored bytes
+        /// Print only what `put` was given: a JSON string as its text, and any other value as it is stored
         #[arg(long, conflicts_with = "json")]
         raw: bool,
         /// Read quorum: the number of replicas that must respond, or all [default: the cluster's]

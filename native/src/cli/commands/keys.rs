@@ -1,5 +1,6 @@
 //! `quorate get`, `put` and `delete`. Values are passed through verbatim, never re-serialised.
 
+use std::fs;
 use std::io::{self, Read as _};
 use std::time::Duration;
 
@@ -8,7 +9,7 @@ use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
 use encoding_rs::UTF_8;
 use quorate_api::{ReadResponse, ReplicationResult, StoredValue, WriteResponse};
-use quorate_client::raw::Request;
+use quorate_client::raw::{Request, decode, parse};
 use quorate_client::{Quorum, ReadOptions, WriteOptions};
 use serde_json::value::RawValue;
 
@@ -18,7 +19,7 @@ use crate::cli::remote::arguments::ClientArguments;
 use crate::cli::remote::error::ClientError;
 use crate::cli::remote::output::{accepted, show_body};
 
-/// Reads a key and prints it; with `raw`, prints only the stored bytes.
+/// Reads a key and prints it; with `raw`, prints only what `put` was given.
 pub(super) async fn get(
     client: &ClientArguments,
     key: String,
@@ -29,7 +30,7 @@ pub(super) async fn get(
     let (options, cluster) = (ReadOptions { r, ..ReadOptions::default() }, client.connect().await?);
     let result = if raw {
         match &cluster.get_with(&key, options).await?.values[..] {
-            [value] => Ok(out.write_all(&value.bytes)?),
+            [value] => Ok(out.write_all(&as_given(value))?),
             values => Err(ClientError::NotOne { key: key.clone(), count: values.len() }),
         }
     } else {
@@ -51,7 +52,13 @@ pub(super) async fn write(
     out: &mut impl io::Write,
 ) -> Result<(), ClientError> {
     let is_delete = value.is_none();
-    let request = ttl.into_iter().fold(Request::write(key, value, options)?, Request::with_ttl);
+    let request = match value {
+        Some(json) if json.is_json() && json.bytes.trim_ascii() != json.bytes => {
+            Request::write(key, Some(json.bytes.into()), options)?.with_content_type(&json.content_type)
+        }
+        value => Request::write(key, value, options)?,
+    };
+    let request = ttl.into_iter().fold(request, Request::with_ttl);
     let cluster = client.connect().await?;
     let response = accepted(cluster.execute(if client.json { request.in_full() } else { request }, None).await?)?;
     if is_delete && let Some(hint) = strong_hint(&cluster, key, "delete").await {
@@ -74,6 +81,18 @@ pub(super) fn value_of(value: String, raw: bool) -> Result<quorate_client::Value
         value.into_bytes()
     };
     Ok(if raw { bytes.into() } else { inferred_value(bytes) })
+}
+
+/// Reads a text file; `-` is standard input.
+pub(super) fn read_text(path: &str) -> Result<String, ClientError> {
+    let (name, bytes) = if path == "-" {
+        let mut bytes = Vec::new();
+        ("standard input", io::stdin().read_to_end(&mut bytes).map(|_| bytes))
+    } else {
+        (path, fs::read(path))
+    };
+    let text = bytes.and_then(|bytes| quorate_server::text::decode(&bytes).map_err(io::Error::other));
+    Ok(text.map_err(|error| quorate_client::Error::invalid(format!("{name} cannot be read: {error}")))?)
 }
 
 /// Infers the type of a value, and warns on standard error if it may be unintended.
@@ -99,7 +118,7 @@ fn infer_value(bytes: Vec<u8>) -> (quorate_client::Value, Option<String>) {
     let mut warning = None;
     if !is_malformed {
         match serde_json::from_str::<&RawValue>(&text) {
-            Ok(json) => return (quorate_client::Value::of_json(Bytes::copy_from_slice(json.get().as_bytes())), None),
+            Ok(_) => return (quorate_client::Value::of_json(text.into_owned()), None),
             Err(error) if text.trim_ascii_start().starts_with(['{', '[']) => warning = Some(error),
             Err(_) => {}
         }
@@ -114,15 +133,18 @@ fn infer_value(bytes: Vec<u8>) -> (quorate_client::Value, Option<String>) {
     }
 }
 
-/// Extracts the value's bytes from the JSON response to a read.
-pub(super) fn bytes_of(response: &[u8]) -> Result<Vec<u8>, ClientError> {
-    let malformed = |error: &dyn std::fmt::Display| ClientError::NotUnderstood(error.to_string());
-    let StoredValue { value, value_base64, .. } =
-        serde_json::from_slice(response).map_err(|error| malformed(&error))?;
-    match (value, value_base64) {
-        (Some(json), _) => Ok(json.get().as_bytes().to_vec()),
-        (None, bytes) => STANDARD.decode(bytes.unwrap_or_default()).map_err(|error| malformed(&error)),
+/// Undoes [`infer_value`]: returns the text of a JSON string, and the bytes of any other value.
+pub(super) fn as_given(value: &quorate_client::Value) -> Bytes {
+    match value.parse::<String>() {
+        // Whitespace around it shows that it was given as JSON.
+        Ok(text) if value.is_json() && value.bytes.trim_ascii() == value.bytes => text.into(),
+        _ => value.bytes.clone(),
     }
+}
+
+/// Extracts the value from the JSON response to a read.
+pub(super) fn value_in(response: &[u8]) -> Result<quorate_client::Value, ClientError> {
+    Ok(decode(parse(response)?)?)
 }
 
 /// Formats a key as one line. A key with control characters, which could break the line or affect the terminal, is
@@ -131,11 +153,20 @@ pub(super) fn line(key: &str, is_json: bool) -> String {
     if is_json || key.chars().any(char::is_control) { serde_json::Value::from(key).to_string() } else { key.to_owned() }
 }
 
-/// Formats a value as stored, or in Base64 if it is not JSON.
+/// Formats a value as stored if it is JSON or text, and otherwise in Base64.
 pub(super) fn value_text(StoredValue { value, value_base64, content_type, .. }: StoredValue<'_>) -> String {
-    match value {
-        Some(json) => format!("{json}\n"),
-        None => format!("{} ({})\n", value_base64.unwrap_or_default(), content_type.unwrap_or_default()),
+    if let Some(json) = value {
+        return format!("{json}\n");
+    }
+    let base64 = value_base64.unwrap_or_default();
+    let text = STANDARD.decode(&base64).ok().and_then(|bytes| String::from_utf8(bytes).ok());
+    // Other control characters could affect the terminal.
+    let is_printable =
+        |text: &String| !text.contains(|letter: char| letter.is_control() && !matches!(letter, '\n' | '\t'));
+    match text.filter(is_printable) {
+        Some(text) if text.ends_with('\n') => text,
+        Some(text) => text + "\n",
+        None => format!("{base64} ({})\n", content_type.unwrap_or_default()),
     }
 }
 
@@ -172,7 +203,7 @@ mod tests {
         let usual = [
             (&b"John Doe"[..], "application/json", &b"\"John Doe\""[..]),
             (b"\"quoted\"", "application/json", b"\"quoted\""),
-            (b"\xef\xbb\xbf{\"a\":1}\r\n", "application/json", b"{\"a\":1}"),
+            (b"\xef\xbb\xbf{\"a\":1}\r\n", "application/json", b"{\"a\":1}\r\n"),
             (b"\xff\xfe[\x001\x00]\x00", "application/json", b"[1]"),
             (b"\x89PNG\r\n\x1a\n\xff", "application/octet-stream", b"\x89PNG\r\n\x1a\n\xff"),
         ];
@@ -185,6 +216,14 @@ mod tests {
         }
         let raw = value_of("1".into(), true).expect("no input is read");
         assert!(!raw.is_json() && raw.bytes == "1", "{raw:?}");
+    }
+
+    #[test]
+    fn raw_output_is_what_was_given() {
+        let texts = ["", "hello", "a=1\r\nb=\"2\"\n", " ", "\u{feff}text", "007", "{\"a\": 1}\n", "\"quoted\"\n", " 1"];
+        for given in texts.map(str::as_bytes).into_iter().chain([&b"\xff\xfe\x00"[..]]) {
+            assert_eq!(as_given(&infer_value(given.to_vec()).0), given);
+        }
     }
 
     #[test]
@@ -211,5 +250,6 @@ mod tests {
         let siblings =
             format!(r#"{{"value":1,{timestamp}}},{{"value_base64":"AA==","content_type":"x/y",{timestamp}}}"#);
         assert_eq!(shown(&format!(r#""value":1,"siblings":[{siblings}]"#)), "1\nAA== (x/y)\n");
+        assert_eq!(shown(r#""value_base64":"YmFy","content_type":"x/y""#), "bar\n");
     }
 }

@@ -10,6 +10,7 @@ pub(super) mod fork;
 mod health;
 mod keys;
 mod list;
+pub(crate) mod load;
 pub(crate) mod lock;
 mod other_kind;
 mod ownership;

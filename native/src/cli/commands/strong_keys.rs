@@ -1,15 +1,16 @@
 //! `quorate strong`: the commands for strong keys. Values are read and printed as in `quorate get` and `put`.
 
-use std::fs;
-use std::io::{self, Read as _};
+use std::io;
+use std::ops::Bound::{Excluded, Included, Unbounded};
 
 use clap::{Args, Subcommand};
 use quorate_api::{
     StrongAdvanceResponse, StrongDeleteResponse, StrongForceRequest, StrongForceResponse, StrongMember,
     StrongPutResponse, StrongStatusResponse, TransactionResponse,
 };
-use quorate_client::Error;
-use quorate_client::strong::{Condition, Entry, Event, KeyEvent, Outcome, Step, StepResult, Transaction};
+use quorate_client::strong::{
+    Changes, Condition, Entries, Entry, Event, KeyEvent, Outcome, Step, StepResult, Transaction,
+};
 use quorate_client::transport::Call;
 use quorate_core::id::NodeId;
 use quorate_server::config::DurationSetting;
@@ -34,7 +35,7 @@ pub(crate) enum StrongCommand {
     Get {
         /// The key
         key: String,
-        /// Print only the stored bytes
+        /// Print only what `put` was given: a JSON string as its text, and any other value as it is stored
         #[arg(long, conflicts_with = "json")]
         raw: bool,
         /// Read at this revision [default: the current one]
@@ -87,6 +88,15 @@ pub(crate) enum StrongCommand {
         /// Only keys with this prefix
         #[arg(long, value_name = "P", default_value = "", hide_default_value = true)]
         prefix: String,
+        /// Only keys from this one on
+        #[arg(long, value_name = "KEY")]
+        from: Option<String>,
+        /// Only keys before this one
+        #[arg(long, value_name = "KEY")]
+        to: Option<String>,
+        /// List in descending order
+        #[arg(long)]
+        reverse: bool,
         /// Connection options.
         #[command(flatten)]
         client: ClientArguments,
@@ -99,6 +109,9 @@ pub(crate) enum StrongCommand {
         /// Start after this revision [default: the current one]
         #[arg(long, value_name = "REVISION")]
         since: Option<u64>,
+        /// Start with the keys that exist, followed by a line `ready`
+        #[arg(long, conflicts_with = "since")]
+        initial: bool,
         /// Connection options.
         #[command(flatten)]
         client: ClientArguments,
@@ -175,7 +188,7 @@ pub(super) async fn run(command: StrongCommand, out: &mut impl io::Write) -> Res
             let cluster = client.connect().await?;
             let response = cluster.strong().read(&key, &parameters).await?;
             if raw && response.status.is_success() {
-                return Ok(out.write_all(&keys::bytes_of(&response.body)?)?);
+                return Ok(out.write_all(&keys::as_given(&keys::value_in(&response.body)?))?);
             }
             match show_body(response, &client, out, |body| serde_json::from_slice(body).map(keys::value_text)) {
                 Err(error) if error.is_not_found() => Err(error.with_hint(eventual_hint(&cluster, &key, "get").await)),
@@ -192,8 +205,20 @@ pub(super) async fn run(command: StrongCommand, out: &mut impl io::Write) -> Res
             let condition = if_revision.map(|revision| Condition::Revision(key.clone(), revision));
             change(&client, &key, Step::Delete(key.clone()), condition, out).await
         }
-        StrongCommand::List { prefix, client } => list(&client, &prefix, out).await,
-        StrongCommand::Watch { prefix, since, client } => watch(&client, &prefix, since, out).await,
+        StrongCommand::List { prefix, from, to, reverse, client } => {
+            let strong = client.connect().await?.strong();
+            let range = (from.as_deref().map_or(Unbounded, Included), to.as_deref().map_or(Unbounded, Excluded));
+            let entries = if reverse { strong.list_reverse(&prefix, range) } else { strong.list_range(&prefix, range) };
+            list(&client, entries, out).await
+        }
+        StrongCommand::Watch { prefix, initial: true, client, .. } => {
+            let (entries, changes) = client.connect().await?.strong().watch_initial(&prefix).await?;
+            print_initial(&client, entries, changes.revision(), out).await?;
+            watch(&client, changes, out).await
+        }
+        StrongCommand::Watch { prefix, since, client, .. } => {
+            watch(&client, client.connect().await?.strong().watch(&prefix, since).await?, out).await
+        }
         StrongCommand::Transaction { transaction, client } => transact(&client, read(transaction)?, out).await,
         StrongCommand::Force { nodes, empty, change } => force(&nodes, empty, &change, out).await,
         StrongCommand::Advance { beyond, client } => advance(&client, beyond, out).await,
@@ -293,8 +318,7 @@ fn differs(key: &str, found: Option<&Entry>) -> ClientError {
     ClientError::Refused { code: "precondition_failed".into(), message: format!("{key:?} was not changed: {state}") }
 }
 
-async fn list(client: &ClientArguments, prefix: &str, out: &mut impl io::Write) -> Result<(), ClientError> {
-    let mut entries = client.connect().await?.strong().list(prefix);
+async fn list(client: &ClientArguments, mut entries: Entries, out: &mut impl io::Write) -> Result<(), ClientError> {
     if client.json {
         while let Some(entry) = entries.next_text().await {
             writeln!(out, "{}", one_line(entry?.get()))?;
@@ -307,13 +331,28 @@ async fn list(client: &ClientArguments, prefix: &str, out: &mut impl io::Write) 
     Ok(())
 }
 
-async fn watch(
+/// Prints the keys with which a watch starts, in the form of its events.
+async fn print_initial(
     client: &ClientArguments,
-    prefix: &str,
-    since: Option<u64>,
+    mut entries: Entries,
+    revision: u64,
     out: &mut impl io::Write,
 ) -> Result<(), ClientError> {
-    let mut changes = client.connect().await?.strong().watch(prefix, since).await?;
+    if client.json {
+        while let Some(entry) = entries.next_text().await {
+            writeln!(out, r#"{{"revision":{revision},"initial":true,"changes":[{}]}}"#, one_line(entry?.get()))?;
+        }
+        writeln!(out, r#"{{"revision":{revision},"ready":true,"changes":[]}}"#)?;
+    } else {
+        while let Some(entry) = entries.next().await {
+            writeln!(out, "{revision}  put     {}", entry_text(&entry?))?;
+        }
+        writeln!(out, "{revision}  ready")?;
+    }
+    Ok(out.flush()?)
+}
+
+async fn watch(client: &ClientArguments, mut changes: Changes, out: &mut impl io::Write) -> Result<(), ClientError> {
     loop {
         if client.json {
             writeln!(out, "{}", one_line(&changes.next_text().await?))?;
@@ -348,16 +387,11 @@ fn entry_text(entry: &Entry) -> String {
 
 /// Reads a transaction from the argument itself, standard input or a file.
 fn read(argument: String) -> Result<String, ClientError> {
-    let (name, bytes) = match argument.strip_prefix('@') {
-        _ if argument == "-" || argument == "@-" => {
-            let mut bytes = Vec::new();
-            ("standard input", io::stdin().read_to_end(&mut bytes).map(|_| bytes))
-        }
-        Some(path) => (path, fs::read(path)),
-        None => return Ok(argument),
-    };
-    let text = bytes.and_then(|bytes| quorate_server::text::decode(&bytes).map_err(io::Error::other));
-    Ok(text.map_err(|error| Error::invalid(format!("the transaction cannot be read from {name}: {error}")))?)
+    match argument.strip_prefix('@') {
+        Some(path) => keys::read_text(path),
+        None if argument == "-" => keys::read_text("-"),
+        None => Ok(argument),
+    }
 }
 
 /// Runs a transaction. A false condition is a failure, unless `else` handles it.

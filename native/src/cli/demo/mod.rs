@@ -72,18 +72,6 @@ pub(crate) enum DemoError {
         /// The number of ports needed.
         needed: u16,
     },
-    /// A node exited unexpectedly.
-    #[error("{node} exited unexpectedly ({status}); last lines of {log}:\n{last_lines}")]
-    Ended {
-        /// The node's name.
-        node: String,
-        /// Its exit status.
-        status: String,
-        /// The path of its log.
-        log: String,
-        /// The last lines of its log.
-        last_lines: String,
-    },
     /// Waiting for a condition timed out.
     #[error("timed out after {} s waiting for: {what}; logs: {logs}", timeout.as_secs())]
     TooLong {
@@ -94,8 +82,8 @@ pub(crate) enum DemoError {
         /// The directory of the logs.
         logs: String,
     },
-    /// An operation on a directory, a process or standard output failed.
-    #[error("operating system error: {0}")]
+    /// A node exited unexpectedly, or an operation on a directory, a process or standard output failed.
+    #[error(transparent)]
     System(#[from] io::Error),
 }
 
@@ -117,8 +105,8 @@ pub(crate) async fn run(arguments: &DemoArguments, out: &mut impl Write) -> Resu
         _ = terminate.recv() => Ok(()),
         _ = hangup.recv() => Ok(()),
     };
-    ended.inspect_err(|_| demo.nodes.keep_directory())?;
+    ended.inspect_err(|_| demo.nodes.cluster.keep_directory())?;
     writeln!(out, "stopping …")?;
-    demo.nodes.stop().await;
+    tokio::task::block_in_place(|| demo.nodes.cluster.stop())?;
     Ok(ExitCode::from(demo.verdict.map_or(INTERRUPTED, |is_good| if is_good { 0 } else { BROKEN })))
 }

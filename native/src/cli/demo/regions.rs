@@ -23,7 +23,7 @@ impl Demo<'_> {
             for _ in 0..self.arguments.nodes() {
                 self.nodes.start(Some(region))?;
             }
-            let (began, count) = (Instant::now(), self.nodes.running().len());
+            let (began, count) = (Instant::now(), self.nodes.running().count());
             let what = format!("{count} nodes are members");
             self.wait_for_all(&what, async |node| views::has_alive(node, count).await).await?;
             let first = self.nodes.endpoints().remove(0);
@@ -34,15 +34,17 @@ impl Demo<'_> {
         }
         let Some(victim) = added.last() else { return Ok(()) };
         let began = Instant::now();
-        let stopped = self.nodes.kill_region(victim);
+        let stopped = self.nodes.indexes_in(Some(victim));
+        stopped.iter().for_each(|index| self.nodes.cluster.kill(*index));
+        let left = self.nodes.running().count();
         self.say(out, &format!("all nodes of {victim} killed; the clients stay with {}", REGIONS[0]))?;
-        self.wait_for_all("they are declared dead", async |node| views::has_alive(node, stopped.left).await).await?;
+        self.wait_for_all("they are declared dead", async |node| views::has_alive(node, left).await).await?;
         let (pending, _) = views::backlog(&self.nodes.endpoints()[0]).await.unwrap_or_default();
         self.milestone(out, report, format!("{victim} declared dead; node-1 has {pending} keys pending"), began)?;
         report.phases.push(Phase { name: format!("{victim} down"), statistics: load.take_statistics() });
 
         let began = Instant::now();
-        self.nodes.restart(stopped)?;
+        stopped.into_iter().try_for_each(|index| self.nodes.cluster.restart(index))?;
         self.settle().await?;
         self.wait_for_all("it has caught up", async |node| {
             views::backlog(node).await.is_some_and(|(_, lag)| lag < USUAL_LAG)

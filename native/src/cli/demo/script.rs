@@ -93,7 +93,7 @@ impl<'a> Demo<'a> {
         let before = self.ring().await?;
         let keys: Vec<_> = stock.keys().chain(load.written().keys()).collect();
         let killed_at = Instant::now();
-        let victim = self.nodes.kill(self.nodes.running().len() / 2);
+        let victim = self.nodes.kill(self.nodes.running().count() / 2);
         self.say(out, &format!("{victim} killed; the clients are not notified"))?;
         let found = format!("{victim} declared dead by all other nodes");
         report
@@ -123,7 +123,7 @@ impl<'a> Demo<'a> {
     ) -> Result<(), DemoError> {
         let before = self.ring().await?;
         let keys: Vec<_> = stock.keys().chain(load.written().keys()).collect();
-        let newcomer = self.nodes.start(None)?.name.clone();
+        let newcomer = self.nodes.start(None)?.id.clone();
         self.say(out, &format!("{newcomer} started"))?;
         let took = self.settle().await?;
         load.set_endpoints(self.nodes.endpoints());
@@ -152,7 +152,7 @@ impl<'a> Demo<'a> {
         let start = Instant::now();
         for endpoint in self.nodes.endpoints() {
             while !is_true(&endpoint).await {
-                self.nodes.check()?;
+                self.nodes.cluster.check()?;
                 // Rebalancing takes longer with more keys.
                 let timeout = STEP_TIMEOUT + Duration::from_millis(self.arguments.keys);
                 if start.elapsed() > timeout {
@@ -171,7 +171,7 @@ impl<'a> Demo<'a> {
             if let Some(ring) = views::get_json(&self.nodes.endpoints()[0], "/api/v1/ring").await {
                 return Ok(ring);
             }
-            self.nodes.check()?;
+            self.nodes.cluster.check()?;
             if start.elapsed() > STEP_TIMEOUT {
                 let (what, logs) = ("a response to GET /api/v1/ring".into(), self.nodes.directory());
                 return Err(DemoError::TooLong { what, timeout: STEP_TIMEOUT, logs });
@@ -189,7 +189,7 @@ impl<'a> Demo<'a> {
                 self.nodes.endpoints_in(Some(region)).into_iter().map(|it| it.0.to_string()).collect();
             writeln!(out, "Region {region}: --endpoint {}", endpoints.join(","))?;
         }
-        let [strong, eventual] = self.nodes.running()[0].redis_ports;
+        let [strong, eventual] = self.nodes.cluster.nodes()[0].redis_ports;
         writeln!(
             out,
             "Redis protocol: `redis-cli -p {strong}` for strong keys, `redis-cli -p {eventual}` for eventual keys"
@@ -197,7 +197,7 @@ impl<'a> Demo<'a> {
         writeln!(out, "Data and logs: {}", self.nodes.directory())?;
         out.flush()?;
         loop {
-            self.nodes.check()?;
+            self.nodes.cluster.check()?;
             sleep(POLL_INTERVAL).await;
         }
     }

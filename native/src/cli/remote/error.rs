@@ -49,6 +49,9 @@ pub(crate) enum ClientError {
     /// A backup that cannot be read to its end.
     #[error("{0}")]
     Backup(String),
+    /// A file of which some lines were not loaded.
+    #[error("{0}")]
+    Incomplete(String),
     /// A missing recording, or one that violates an invariant.
     #[error("{0}")]
     Recording(String),

@@ -26,10 +26,10 @@ use redb::{
 };
 
 use super::CacheSize;
-use super::engine::{Count, Engine, Stored, from_io, from_writing};
+use super::engine::{Count, Engine, Keys, Stored, from_io, from_writing};
 use super::locked;
 use super::rows::Rows;
-use super::table::Table;
+use super::table::{Table, Tail};
 use super::volume::Volume;
 use salvage::FILE;
 pub(super) use salvage::salvage;
@@ -172,6 +172,12 @@ impl Engine for Btree {
             let (key, row) = row.map_err(|error| self.read_error(error))?;
             Ok((Bytes::copy_from_slice(key.value()), Bytes::copy_from_slice(row.value())))
         })))
+    }
+
+    fn last_keys(&self, Tail { table, from, to, count }: &Tail) -> Keys {
+        let rows = self.table(*table).range_owned(&from[..]..&to[..]).map_err(|error| self.read_error(error))?;
+        let keys = rows.rev().take(*count).map(|row| row.map(|(key, _)| Bytes::copy_from_slice(key.value())));
+        keys.collect::<Result<_, _>>().map_err(|error| self.read_error(error))
     }
 
     fn merge(&self, changes: &Rows) -> Result<(), StorageError> {

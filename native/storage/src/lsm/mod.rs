@@ -29,9 +29,9 @@ use quorate_core::storage::StorageError;
 
 use super::CacheSize;
 use super::bits::wide;
-use super::engine::{Count, Engine, Stored, from_io, from_writing};
+use super::engine::{Count, Engine, Keys, Stored, from_io, from_writing};
 use super::rows::Rows;
-use super::table::Table;
+use super::table::{Table, Tail};
 use super::volume::Volume;
 pub(super) use salvage::salvage;
 use tree::{SPARE_BYTES_MAX, Tree, from_tree};
@@ -156,6 +156,10 @@ impl Engine for Lsm {
 
     fn range(&self, table: Table, from: &[u8], to: Option<&[u8]>) -> Result<Stored<'_>, StorageError> {
         Ok(Box::new(self.tree(table).range(from, to)))
+    }
+
+    fn last_keys(&self, tail: &Tail) -> Keys {
+        self.tree(tail.table).last_keys(tail)
     }
 
     fn merge(&self, changes: &Rows) -> Result<(), StorageError> {

@@ -26,7 +26,7 @@ impl Runs {
     }
 
     /// Returns the newest item of each key in a range, which may be a tombstone.
-    fn items(self: &Arc<Self>, from: &[u8], to: Option<&[u8]>) -> BoxedIterator<'static> {
+    pub(super) fn items(self: &Arc<Self>, from: &[u8], to: Option<&[u8]>) -> BoxedIterator<'static> {
         if to.is_some_and(|to| to <= from) {
             return Box::new(std::iter::empty());
         }

@@ -15,9 +15,10 @@ use lsm_tree::SequenceNumberCounter;
 use quorate_core::storage::StorageError;
 
 use super::super::bits::wide;
-use super::super::engine::{from_io, from_writing};
+use super::super::engine::{Keys, from_io, from_writing};
 use super::super::gaps::successor;
 use super::super::locked;
+use super::super::table::Tail;
 use super::super::volume::Volume;
 use super::blocks::{self, Scrubbed};
 use super::manifest::{self, TABLES};
@@ -113,6 +114,14 @@ impl Tree {
             });
             let next = next.transpose()?.map(|(key, row)| (Bytes::copy_from_slice(&key), Bytes::copy_from_slice(&row)));
             Some(next.inspect(|(key, _)| last = Some(key.clone())))
+        })
+    }
+
+    /// Returns the last keys of a range, with those of tombstones.
+    pub(super) fn last_keys(&self, Tail { from, to, count, .. }: &Tail) -> Keys {
+        self.corrected(to, || {
+            let items = self.snapshot().scanned.items(from, Some(to)).rev().take(*count);
+            items.map(|item| Ok(Bytes::copy_from_slice(&item?.key.user_key))).collect()
         })
     }
 

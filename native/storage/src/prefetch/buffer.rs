@@ -8,8 +8,9 @@ use std::sync::Arc;
 use bytes::Bytes;
 use quorate_core::storage::StorageError;
 
+use crate::engine::Keys;
 use crate::source::{Range, Row, Source, TableVersion};
-use crate::table::Table;
+use crate::table::{Table, Tail};
 use crate::values::Pointer;
 
 /// The size at which a generation of the buffer is full, and about the most that one job records.
@@ -54,6 +55,7 @@ impl Extent {
 pub(super) enum Entry {
     Row(TableVersion, Bytes, Row),
     Extent(Table, Bytes, Extent),
+    Tail(u64, Tail, Keys),
     Value(Pointer, Row),
 }
 
@@ -66,6 +68,7 @@ impl Entry {
         match self {
             Self::Row(_, _, row) | Self::Value(_, row) => row_bytes(row),
             Self::Extent(_, _, extent) => extent.rows.iter().map(|(key, row)| key.len() + row.len()).sum(),
+            Self::Tail(_, _, keys) => keys.iter().flatten().map(Bytes::len).sum(),
         }
     }
 
@@ -135,6 +138,12 @@ impl Source for Recorder {
         })))
     }
 
+    fn tail(&self, merges: u64, tail: &Tail, read: impl FnOnce() -> Keys) -> Keys {
+        let keys = read();
+        self.entries.borrow_mut().push(Entry::Tail(merges, tail.clone(), keys.clone()));
+        keys
+    }
+
     fn value(&self, pointer: Pointer, read: impl FnOnce() -> Row) -> Row {
         let row = read();
         self.entries.borrow_mut().push(Entry::Value(pointer, row.clone()));
@@ -146,6 +155,7 @@ impl Source for Recorder {
 struct Generation {
     rows: [HashMap<Bytes, (u64, Row)>; Table::ALL.len()],
     extents: [BTreeMap<Bytes, Arc<Extent>>; Table::ALL.len()],
+    tails: HashMap<(u64, Tail), Keys>,
     values: BTreeMap<Pointer, Row>,
     bytes: usize,
 }
@@ -173,6 +183,7 @@ impl Buffer {
                 Entry::Row(version, key, row) => {
                     _ = newer.rows[version.table.number()].insert(key, (version.merges, row));
                 }
+                Entry::Tail(merges, tail, keys) => _ = newer.tails.insert((merges, tail), keys),
                 Entry::Value(pointer, row) => _ = newer.values.insert(pointer, row),
                 Entry::Extent(table, from, extent) => {
                     let extents = &mut newer.extents[table.number()];
@@ -216,6 +227,10 @@ impl Buffer {
             .filter(|(from, extent)| extent.merges == version.merges && (extent.error.is_none() || *from == key));
         let furthest = valid.map(|(_, extent)| extent).max_by_key(|extent| extent.reach());
         furthest.filter(|extent| extent.end.as_ref().is_none_or(|end| key < end))
+    }
+
+    pub(super) fn tail(&self, merges: u64, tail: &Tail) -> Option<Keys> {
+        self.0.iter().find_map(|generation| generation.tails.get(&(merges, tail.clone()))).cloned()
     }
 
     pub(super) fn value(&self, pointer: Pointer) -> Option<Row> {

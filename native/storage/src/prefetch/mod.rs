@@ -21,11 +21,11 @@ use tokio::runtime::Handle;
 
 use self::buffer::{Buffer, Entry, GENERATION_BYTES, row_bytes};
 use self::pool::{Job, Pool, Read};
-use super::engine::Engine;
+use super::engine::{Engine, Keys};
 use super::journaled::Journaled;
 use super::locked;
-use super::source::{Range, Row, Source, TableVersion};
-use super::table::Table;
+use super::source::{Direct, Range, Row, Source, TableVersion};
+use super::table::{Table, Tail};
 use super::values::{Folder, Pointer};
 use crate::blocking::blocking;
 
@@ -155,6 +155,12 @@ impl<F: Folder> Prefetcher<F> {
         replayed.unwrap_or_else(|| blocking(|| store.scan(table, from, to, limit)))
     }
 
+    pub(super) fn last_keys(&self, tail: Tail) -> Keys {
+        let store = &self.pool.store;
+        let replayed = self.replay(|replay| store.last_keys(replay, &tail), || Read::Tail(tail.clone()));
+        replayed.unwrap_or_else(|| blocking(|| store.last_keys(&Direct, &tail)))
+    }
+
     /// Reads from memory. Returns `None` if the caller has to read from the disk.
     fn replay<T: Default>(
         &self,
@@ -234,6 +240,13 @@ impl Source for Replay<'_> {
         let extent = self.buffer.extent(version, from).cloned().ok_or_else(|| self.miss())?;
         let count = |(key, row): &(Bytes, Bytes)| self.bytes.update(|bytes| bytes + key.len() + row.len());
         Ok(Box::new(extent.replay(from, to, || self.miss()).map(move |row| row.inspect(count))))
+    }
+
+    fn tail(&self, merges: u64, tail: &Tail, _: impl FnOnce() -> Keys) -> Keys {
+        if !self.engine.may_overlap(tail.table, &tail.from, Some(&tail.to)) {
+            return Ok(Vec::new());
+        }
+        self.buffer.tail(merges, tail).unwrap_or_else(|| Err(self.miss()))
     }
 
     fn value(&self, pointer: Pointer, _: impl FnOnce() -> Row) -> Row {

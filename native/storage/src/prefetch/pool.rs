@@ -17,7 +17,7 @@ use tokio::runtime::Handle;
 use super::buffer::{Entry, GENERATION_BYTES, Recorder};
 use crate::journaled::Journaled;
 use crate::locked;
-use crate::table::Table;
+use crate::table::{Table, Tail};
 use crate::values::Folder;
 
 /// The maximum number of threads.
@@ -36,6 +36,7 @@ const STALL: Duration = Duration::from_millis(50);
 pub(super) enum Read {
     Get(Table, Bytes),
     Scan { table: Table, from: Bytes, to: Option<Bytes>, rows: u32, bytes: u32 },
+    Tail(Tail),
 }
 
 /// The misses of one dry run. One thread reads them in turn, so that a background job cannot take all threads.
@@ -63,6 +64,7 @@ impl Load {
         // Errors are recorded too.
         match self.job[self.made] {
             Read::Get(table, ref key) => drop(store.get_from(&recorder, table, key)),
+            Read::Tail(ref tail) => drop(store.last_keys(&recorder, tail)),
             Read::Scan { table, ref from, ref to, rows, bytes } => {
                 drop(store.scan_from(&recorder, table, from, to.as_deref(), PageLimit { rows, bytes }));
             }

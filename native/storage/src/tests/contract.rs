@@ -147,6 +147,27 @@ fn a_scan_is_ordered_bounded_and_stays_in_its_space() {
 }
 
 #[test]
+fn the_last_keys_of_a_range_descend_and_omit_none() {
+    for_each_store(|subject| {
+        let objects = objects(subject.store(), SIZES[0]);
+        // That moves the rows into the engine. The later changes stay in memory.
+        subject.corrupt(&objects[0].0, &objects[0].1);
+        let store = subject.store();
+        remove(store, &objects[4].0);
+        put(store, Space::Objects, &objects[5]).expect("applies");
+        let last = |from: usize, to: usize, count| {
+            let keys = store.last_keys(Space::Objects, &objects[from].0, &objects[to].0, count).expect("reads");
+            let numbers = keys.iter().map(|key| objects.iter().position(|(other, _)| other == key).expect("known"));
+            numbers.filter(|number| *number != 4).collect::<Vec<_>>()
+        };
+        assert_eq!(
+            [last(2, 7, 99), last(2, 7, 2), last(2, 2, 9), last(7, 2, 9)],
+            [&[6, 5, 3, 2][..], &[6, 5], &[], &[]]
+        );
+    });
+}
+
+#[test]
 fn a_corrupt_row_is_never_absent_or_older_and_can_be_replaced_or_removed() {
     for bytes in SIZES {
         for_each_store(|subject| {

@@ -61,7 +61,7 @@ fn writes_reject_unknown_names_and_some_reads_report_them() {
 fn every_route_with_a_body_rejects_an_unknown_field_and_lists_the_valid_ones() {
     let cluster = Cluster::start(1, &[]);
     let node = &cluster.nodes[0];
-    for (path, methods) in node.get("/openapi.json").json()["paths"].as_object().expect("paths") {
+    for (path, methods) in node.get("/openapi.json?all=true").json()["paths"].as_object().expect("paths") {
         let methods = methods.as_object().expect("methods");
         for (method, _) in methods.iter().filter(|(_, operation)| operation["requestBody"].is_object()) {
             let body = br#"{"colour": "red", "value": 1}"#;

@@ -143,7 +143,7 @@ fn the_tables_match_the_binary() {
     let mut node = Node::new(root.path(), "node", &[]);
     node.start(&[]);
     node.wait_ready();
-    let interface = node.get("/openapi.json").json();
+    let interface = node.get("/openapi.json?all=true").json();
 
     let error = &interface["components"]["schemas"]["Error"]["properties"]["error"];
     let meanings = error["properties"]["code"]["x-meanings"].as_array().expect("meanings");

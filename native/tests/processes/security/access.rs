@@ -201,7 +201,7 @@ fn a_token_with_prefixes_reaches_its_keys_and_no_others() {
     assert_eq!(listed("prefix=shop:&from=A&to=zz&after=k.QQ").json()["keys"], json!(["shop:1"]));
     assert_eq!(listed("from=shop:&to=shop;").status, 403);
 
-    let interface = node.get("/openapi.json").json();
+    let interface = node.get("/openapi.json?all=true").json();
     for (path, methods) in interface["paths"].as_object().expect("paths") {
         for (method, about) in methods.as_object().expect("methods") {
             if about["x-role"].is_string() && about["x-limited"].is_null() {

@@ -187,7 +187,7 @@ fn every_route_rejects_a_prefix_that_is_longer_than_any_key() {
     let node = &cluster.nodes[0];
     let prefix = "x".repeat(core::KEY_BYTES_MAX);
     assert_eq!(node.get(&format!("/api/v1/keys?prefix={prefix}")).status, 200);
-    let interface = node.get("/openapi.json").json();
+    let interface = node.get("/openapi.json?all=true").json();
     let mut targets = vec![("GET".to_owned(), "/api/v1/keys?order=key&".to_owned())];
     for (path, methods) in interface["paths"].as_object().expect("paths") {
         for (method, about) in methods.as_object().expect("methods") {

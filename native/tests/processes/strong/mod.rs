@@ -1,5 +1,6 @@
 //! Strong keys.
 
+pub(super) mod applications;
 pub(super) mod delete_prefix;
 pub(super) mod isolation;
 pub(super) mod lock_queue;

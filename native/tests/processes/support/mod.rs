@@ -144,10 +144,7 @@ impl Node {
 
     /// Stops the process, and waits until all its threads have stopped. On a busy machine they run on for a while.
     pub(crate) fn pause(&self) {
-        self.signal("STOP");
-        let id = self.child.as_ref().expect("the process is running").id();
-        let process = nix::unistd::Pid::from_raw(id.cast_signed());
-        nix::sys::wait::waitpid(process, Some(nix::sys::wait::WaitPidFlag::WUNTRACED)).expect("it is our child");
+        self.child.as_ref().expect("the process is running").pause().expect("it is our child");
     }
 
     /// Waits for the process to exit after SIGTERM.

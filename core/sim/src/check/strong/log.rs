@@ -10,7 +10,7 @@ use core::time::Duration;
 
 use quorate_core::id::GroupId;
 use quorate_core::raft::{Entry, Index, Payload, RaftConfiguration};
-use quorate_core::strong::model::{Keys, Model, holds};
+use quorate_core::strong::model::{Keys, Model, succeeds};
 use quorate_core::time::Time;
 use quorate_core::transaction::{
     Changed, KeyRange, Op, OpResult, Outcome, ReadConsistency, ResponsePayload, Revision, Stored, StrongIdempotencyKey,
@@ -246,8 +246,7 @@ impl Log {
         let Some(keys) = self.model.at(outcome.revision).filter(|_| transaction.is_read()) else { return false };
         let show = |stored: &Stored| (stored.revision, stored.created, stored.value.clone());
         let fits = |(step, done): (&Op, &OpResult)| matches!(done, OpResult::Found(found) if found.as_ref().map(show) == keys.get(step.key()).map(show));
-        let succeeds = transaction.conditions.iter().all(|condition| holds(condition, keys.get(&condition.key)));
-        outcome.succeeded == succeeds
+        succeeds(transaction, |key| keys.get(key)) == Ok(outcome.succeeded)
             && steps.len() == outcome.results.len()
             && steps.iter().zip(&outcome.results).all(fits)
     }

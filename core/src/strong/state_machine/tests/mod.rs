@@ -59,12 +59,13 @@ fn condition() -> impl Strategy<Value = Condition> {
         (0_u64..20).prop_map(|revision| Compare::Revision(Revision(revision))),
         value().prop_map(Compare::Value),
         any::<bool>().prop_map(Compare::Exists),
+        (-2_i64..3, 0_i64..4).prop_map(|(min, max)| Compare::Between { min, max }),
     ];
     (key(), test).prop_map(|(key, test)| Condition { key, test })
 }
 
 fn transaction() -> impl Strategy<Value = Transaction> {
-    (vec(condition(), 0..2), vec(op(), 0..4), vec(op(), 0..2)).prop_map(|(conditions, then, otherwise)| Transaction {
+    (vec(condition(), 0..3), vec(op(), 0..4), vec(op(), 0..2)).prop_map(|(conditions, then, otherwise)| Transaction {
         conditions,
         then,
         otherwise,
@@ -80,6 +81,26 @@ fn command() -> impl Strategy<Value = (u64, Option<(Option<StrongIdempotencyKey>
 
 const ALL: PageLimit = PageLimit { rows: 1_000, bytes: u32::MAX };
 
+/// Reads all pages of a descending listing.
+fn descending(
+    map: &StateMachine,
+    storage: &MemoryStore,
+    mut range: KeyRange,
+    at: Revision,
+    limit: PageLimit,
+) -> Vec<(StrongKey, Stored)> {
+    let mut keys = Vec::new();
+    loop {
+        let page = map.list_descending(storage, &range, at, limit).expect("lists");
+        assert!(page.keys.len() <= limit.rows as usize);
+        keys.extend(page.keys);
+        match page.next {
+            Some(next) => range.to = Some(next),
+            None => return keys,
+        }
+    }
+}
+
 fn check(map: &StateMachine, storage: &MemoryStore, model: &Model) {
     let everything = KeyRange::with_prefix(Bytes::new());
     for (&at, keys) in model.maps.range(map.state.compaction_revision..) {
@@ -92,6 +113,13 @@ fn check(map: &StateMachine, storage: &MemoryStore, model: &Model) {
         let range = KeyRange { from: Bytes::from_static(b"a"), to: Some(Bytes::from_static(b"ab")) };
         let within = keys.clone().into_iter().filter(|(key, _)| range.has(key)).collect();
         assert_eq!(shown(map.list(storage, &range, at, ALL).expect("lists").keys), shown(within), "a range at {at}");
+        for (range, rows, bytes) in
+            [(&everything, 9, 999), (&everything, 2, 999), (&everything, 9, 1), (&range, 1, 999)]
+        {
+            let found = descending(map, storage, range.clone(), at, PageLimit { rows, bytes });
+            let expected = expected.iter().rev().filter(|(key, _)| range.has(key)).cloned().collect();
+            assert_eq!(shown(found), shown(expected), "{range:?} at {at}, in descending pages of {rows}");
+        }
         assert_eq!(shown(page.keys), shown(expected), "all keys at {at}");
     }
     let now: Vec<_> = model.now().clone().into_iter().collect();

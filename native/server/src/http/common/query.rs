@@ -163,11 +163,7 @@ impl Query {
 
 /// Parses the key at the end of a path.
 pub(crate) fn key_in_path(uri: &Uri, prefix: &str) -> Result<Key, ApiError> {
-    let raw = uri.path().strip_prefix(prefix).unwrap_or_default();
-    if raw.contains('/') {
-        return Err(ApiError::invalid("a key must be a single path segment: encode a slash in it as %2F"));
-    }
-    Ok(Key::new(&decode(raw)?)?)
+    Ok(Key::new(&decode(uri.path().strip_prefix(prefix).unwrap_or_default())?)?)
 }
 
 /// Decodes percent-encoded UTF-8, and rejects invalid input.
@@ -230,13 +226,14 @@ mod tests {
     }
 
     #[test]
-    fn keys_in_paths_are_percent_encoded_utf8_in_one_segment() {
+    fn keys_in_paths_are_percent_encoded_utf8() {
         for (path, expected) in [
             ("/api/v1/data/user:123", Some("user:123")),
             ("/api/v1/data/a%2Fb%20c", Some("a/b c")),
             ("/api/v1/data/a+b", Some("a+b")),
             ("/api/v1/data/%C3%A4", Some("ä")),
-            ("/api/v1/data/a/b", None),
+            ("/api/v1/data/a/b", Some("a/b")),
+            ("/api/v1/data//a//b/", Some("/a//b/")),
             ("/api/v1/data/", None),
             ("/api/v1/data/%zz", None),
             ("/api/v1/data/%4", None),

@@ -109,19 +109,27 @@ pub(crate) async fn put(State(app): State<Arc<App>>, request: Request) -> Result
     let (parts, body) = request.into_parts();
     let key = key_in_path(&parts.uri, PREFIX)?;
     let query = Query::of(&parts.uri)?;
-    let body = match parts.headers.get(CONTENT_TYPE).and_then(|name| CrdtType::of(name.to_str().ok()?)) {
+    let in_header = parts.headers.get(CONTENT_TYPE).and_then(|name| name.to_str().ok());
+    let body = match query.get("content_type").or(in_header).and_then(CrdtType::of) {
         Some(_) => crdt::read_body(&parts.headers, body).await?,
         None => app.read_value_body(&parts, body).await?,
     };
-    let (mut put_value, body_options) = parse_write_body(&parts, &body)?;
-    if list_items(&parts.headers, PREFER).any(|preference| preference.trim() == "return=minimal") {
-        put_value.json = None;
-    }
+    let (put_value, body_options) = parse_write_body(&parts, &query, &body)?;
     app.write(key, Some(put_value), body_options, &query, &parts).await
 }
 
 /// Parses the body of a write into its value and its options.
-pub(crate) fn parse_write_body<'a>(head: &Parts, body: &'a Bytes) -> Result<(PutValue<'a>, BodyOptions), ApiError> {
+pub(crate) fn parse_write_body<'a>(
+    head: &Parts,
+    query: &Query,
+    body: &'a Bytes,
+) -> Result<(PutValue<'a>, BodyOptions), ApiError> {
+    let verbatim = |content_type| {
+        Ok((PutValue { value: raw_value(content_type, body.clone())?, json: None }, BodyOptions::default()))
+    };
+    if let Some(content_type) = query.get("content_type") {
+        return verbatim(content_type);
+    }
     let content_type = head.headers.get(CONTENT_TYPE).map(|value| value.to_str()).transpose();
     let content_type =
         content_type.map_err(|_| ApiError::invalid("the Content-Type header contains invalid characters"))?;
@@ -136,8 +144,7 @@ pub(crate) fn parse_write_body<'a>(head: &Parts, body: &'a Bytes) -> Result<(Put
         }
         _ => {}
     }
-    let value = raw_value(content_type.unwrap_or(DEFAULT_CONTENT_TYPE), body.clone())?;
-    Ok((PutValue { value, json: None }, BodyOptions::default()))
+    verbatim(content_type.unwrap_or(DEFAULT_CONTENT_TYPE))
 }
 
 pub(crate) async fn post(State(app): State<Arc<App>>, request: Request) -> Result<Response, ApiError> {
@@ -364,7 +371,8 @@ impl App {
         let kind = if put_value.is_some() { OperationKind::Put } else { OperationKind::Delete };
         let (event_count, clocks) = self.log_operation(kind, key, put_value.map(|put_value| &put_value.value), success);
         let value_bytes = put_value.map_or(0, |put_value| put_value.value.bytes.len());
-        let value = put_value.and_then(|put_value| put_value.json);
+        let is_minimal = || list_items(&head.headers, PREFER).any(|preference| preference.trim() == "return=minimal");
+        let value = put_value.and_then(|put_value| put_value.json).filter(|_| !is_minimal());
         let response = WriteResponse { value, ..response::written(key, success, &clocks, event_count) };
         Ok(Document::new(&response, Some(&success.context), value_bytes))
     }
@@ -412,8 +420,9 @@ impl App {
     pub(crate) async fn read(&self, key: Key, query: &Query, head: &Parts) -> Result<Response, ApiError> {
         check_key(&head.extensions, &key)?;
         let options = RequestOptions::of_read(query, self.replication_factor())?;
+        let is_raw = is_raw(query, &head.headers)?;
         let success = self.charged_read(&key, &options, head).await?;
-        let found = if wants_bytes(&head.headers) {
+        let found = if is_raw {
             self.raw_read_response(&key, &success)
         } else {
             self.read_response(&key, &success).map(Document::into_response)
@@ -566,8 +575,13 @@ fn essence(content_type: &str) -> &str {
     content_type.split(';').next().unwrap_or_default().trim()
 }
 
+/// Returns true if a read is for the stored bytes.
+pub(crate) fn is_raw(query: &Query, headers: &HeaderMap) -> Result<bool, ApiError> {
+    Ok(query.flag("raw")?.unwrap_or_else(|| wants_bytes(headers)))
+}
+
 /// Returns true if the client accepts raw bytes but not JSON.
-pub(crate) fn wants_bytes(headers: &HeaderMap) -> bool {
+fn wants_bytes(headers: &HeaderMap) -> bool {
     let accepts =
         |wanted: &str| list_items(headers, ACCEPT).any(|offered| essence(offered).eq_ignore_ascii_case(wanted));
     accepts(DEFAULT_CONTENT_TYPE) && !accepts("application/json")

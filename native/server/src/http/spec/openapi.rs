@@ -11,7 +11,7 @@ use schemars::SchemaGenerator;
 use serde_json::{Map, Value, json};
 
 use super::error_codes::Failure;
-use super::route::{Access, Kind, Parameter, Route};
+use super::route::{Access, Kind, Parameter, Route, Tag};
 use super::schema;
 
 const BYTES: &str = "application/octet-stream";
@@ -32,10 +32,14 @@ const ERROR_HEADERS: &[Parameter] = &[
     ),
 ];
 
-/// Returns the OpenAPI document. There is only one route table, so the text is generated once.
-pub(crate) fn document(routes: &[Route]) -> Response {
-    static TEXT: OnceLock<String> = OnceLock::new();
-    let text = TEXT.get_or_init(|| describe(routes).to_string());
+/// Returns the OpenAPI document, with the unnamed routes if `has_all`. There is only one route table, so each text is
+/// generated once.
+pub(crate) fn document(routes: &[Route], has_all: bool) -> Response {
+    static TEXTS: [OnceLock<String>; 2] = [const { OnceLock::new() }; 2];
+    let text = TEXTS[usize::from(has_all)].get_or_init(|| {
+        let routes: Vec<_> = routes.iter().copied().filter(|route| has_all || route.about.name.is_some()).collect();
+        describe(&routes).to_string()
+    });
     let mut response = Response::new(Body::from(text.as_str()));
     response.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static("application/json"));
     response
@@ -67,6 +71,7 @@ fn describe(routes: &[Route]) -> Value {
                 the logs of all nodes, send X-Request-Id or a W3C Trace Context traceparent; the response to the \
                 latter includes a traceresponse.",
         },
+        "tags": Tag::ALL.map(Tag::text).map(|(name, description)| json!({ "name": name, "description": description })),
         "paths": paths,
         "components": {
             "securitySchemes": { "token": { "type": "http", "scheme": "bearer" } },
@@ -85,7 +90,6 @@ fn describe(routes: &[Route]) -> Value {
 fn operation(route: &Route, requests: &mut SchemaGenerator, responses: &mut SchemaGenerator) -> Value {
     let about = &route.about;
     let mut text = json!({
-        "operationId": operation_id(route),
         "summary": about.summary,
         "parameters": parameters(route),
         "responses": {
@@ -93,13 +97,17 @@ fn operation(route: &Route, requests: &mut SchemaGenerator, responses: &mut Sche
             "default": { "$ref": "#/components/responses/Error" },
         },
     });
+    if let Some((tag, name)) = about.name {
+        text["tags"] = json!([tag.text().0]);
+        text["operationId"] = json!(name);
+    }
     if let Some(schema) = about.body {
         text["requestBody"] = json!({ "content": { "application/json": { "schema": schema(requests) } } });
-        if about.takes_bytes {
+        if about.has_bytes {
             text["requestBody"]["content"][BYTES] = json!({ "schema": { "type": "string", "format": "binary" } });
             text["requestBody"]["description"] = json!(
-                "JSON, or the bytes of the value with any other content type. For an eventual key, the content types \
-                 application/vnd.quorate.counter+json, .set+json and .map+json replace the key by that CRDT."
+                "JSON, or the bytes of the value with any other content type, which the parameter content_type can \
+                 also give. For an eventual key, the content types application/vnd.quorate.counter+json, .set+json and .map+json replace the key by that CRDT."
             );
         }
     }
@@ -132,7 +140,12 @@ fn success(route: &Route, generator: &mut SchemaGenerator) -> Value {
             json!({ "type": "string" })
         }
     };
-    json!({ "description": description, "headers": headers, "content": { about.content_type: { "schema": schema } } })
+    let mut content = json!({ about.content_type: { "schema": schema } });
+    if about.has_bytes && about.body.is_none() {
+        content[BYTES] = json!({ "schema": { "type": "string", "format": "binary" } });
+        description = "JSON, or with raw=true the stored bytes with their own content type.".into();
+    }
+    json!({ "description": description, "headers": headers, "content": content })
 }
 
 fn headers<'a>(headers: impl Iterator<Item = &'a Parameter>) -> Map<String, Value> {
@@ -154,7 +167,7 @@ fn parameters(route: &Route) -> Vec<Value> {
     let in_path = route.path.split_once('{').map(|(_, name)| {
         let name = name.trim_matches(['*', '}']);
         let meaning = match name {
-            "key" => "the key: 1 to 1,024 bytes of UTF-8, percent-encoded; write a slash as %2F",
+            "key" => "the key: 1 to 1,024 bytes of UTF-8, percent-encoded",
             _ => "the node id of a member",
         };
         json!({ "name": name, "in": "path", "required": true, "schema": { "type": "string" }, "description": meaning })
@@ -166,12 +179,6 @@ fn parameters(route: &Route) -> Vec<Value> {
         json!({ "name": name, "in": place, "required": needed, "schema": parameter_schema(*kind), "description": meaning })
     });
     in_path.into_iter().chain(named).collect()
-}
-
-/// Returns a unique operation id, such as `get_api_v1_data_key`.
-fn operation_id(route: &Route) -> String {
-    let words = route.path.split(|c: char| !c.is_ascii_alphanumeric()).filter(|word| !word.is_empty());
-    std::iter::once(route.method).chain(words).collect::<Vec<_>>().join("_")
 }
 
 /// Adds the error codes and their meanings to the schema of the code.
@@ -193,7 +200,10 @@ mod tests {
         for route in ROUTES {
             let text = &document["paths"][route.path.replace("{*", "{")][route.method];
             assert!(text["summary"].as_str().is_some_and(|summary| summary.ends_with('.')), "{}", route.path);
-            assert!(names.insert(text["operationId"].as_str().expect("a name").to_owned()), "{}", route.path);
+            match text["operationId"].as_str() {
+                Some(name) => assert!(names.insert(name.to_owned()) && text["tags"][0].is_string(), "{name}"),
+                None => assert!(!route.path.starts_with("/api/"), "{} has no name", route.path),
+            }
         }
         let described: usize = document["paths"]
             .as_object()

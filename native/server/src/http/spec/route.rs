@@ -91,10 +91,11 @@ impl Route {
         summary: &'static str,
     ) -> Self {
         let about = About {
+            name: None,
             summary,
             parameters: &[],
             body: None,
-            takes_bytes: false,
+            has_bytes: false,
             status: 200,
             content_type: "application/json",
             response: None,
@@ -124,6 +125,11 @@ impl Route {
         self
     }
 
+    pub(crate) const fn named(mut self, tag: Tag, name: &'static str) -> Self {
+        self.about.name = Some((tag, name));
+        self
+    }
+
     pub(crate) const fn with(mut self, parameters: &'static [Parameter]) -> Self {
         self.about.parameters = parameters;
         self
@@ -140,7 +146,7 @@ impl Route {
     }
 
     pub(crate) const fn or_bytes(mut self) -> Self {
-        self.about.takes_bytes = true;
+        self.about.has_bytes = true;
         self
     }
 
@@ -185,17 +191,49 @@ pub(crate) const fn deletes(path: &'static str, access: Access, handler: Handler
     Route::new("delete", path, access, handler, summary)
 }
 
+/// A group of operations, which generators turn into a class or a module.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Tag {
+    Eventual,
+    Strong,
+    Events,
+    Status,
+    Cluster,
+    Copies,
+    Diagnostics,
+}
+
+impl Tag {
+    pub(crate) const ALL: [Self; 7] =
+        [Self::Eventual, Self::Strong, Self::Events, Self::Status, Self::Cluster, Self::Copies, Self::Diagnostics];
+
+    /// Returns its name and its description.
+    pub(crate) const fn text(self) -> (&'static str, &'static str) {
+        match self {
+            Self::Eventual => ("eventual", "Eventual keys, which stay available during failures."),
+            Self::Strong => ("strong", "Strong keys, which are linearizable."),
+            Self::Events => ("events", "Events and queries that are broadcast to all members."),
+            Self::Status => ("status", "The state of a node and its cluster."),
+            Self::Cluster => ("cluster", "Membership, layout and upgrades."),
+            Self::Copies => ("copies", "What restores, imports and mirrors use."),
+            Self::Diagnostics => ("diagnostics", "Replicas, the ring, gossip, the Raft log and profiles."),
+        }
+    }
+}
+
 /// The description of a route.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct About {
+    /// The group and the name of the operation in generated clients, which lack a route without one.
+    pub(crate) name: Option<(Tag, &'static str)>,
     /// The summary, one line.
     pub(crate) summary: &'static str,
     /// The parameters in the query and in headers; those in the path are part of `Route::path`.
     pub(crate) parameters: &'static [Parameter],
     /// The schema of the JSON body; `None` if the route takes no body.
     pub(crate) body: Option<SchemaOf>,
-    /// True if the body may also be bytes of any other type.
-    pub(crate) takes_bytes: bool,
+    /// True if the value may also be bytes of any type: in the body if there is one, and otherwise in the response.
+    pub(crate) has_bytes: bool,
     /// The status of a successful response.
     pub(crate) status: u16,
     /// The content type of a successful response.

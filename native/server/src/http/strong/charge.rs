@@ -72,6 +72,7 @@ fn reserved_bytes(query: &StrongQuery) -> usize {
         StrongQuery::Get { .. } => TRANSACTION_BYTES_MAX,
         // The empty range only asks for the revision.
         StrongQuery::List { range, .. } if range.to.as_ref() != Some(&range.from) => 2 * TRANSACTION_BYTES_MAX,
+        StrongQuery::ListDescending { .. } => 2 * TRANSACTION_BYTES_MAX,
         StrongQuery::Transact { transaction, .. } => {
             let gets = |steps: &[Op]| steps.iter().filter(|step| matches!(step, Op::Get(_))).count();
             match (gets(&transaction.then), gets(&transaction.otherwise)) {

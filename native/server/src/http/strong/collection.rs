@@ -10,7 +10,6 @@ use base64::engine::general_purpose::STANDARD;
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use quorate_api::{CollectionPart, CollectionUpload, CollectionUploadResponse, STRONG_COLLECTION};
 use quorate_core::cluster_version::ClusterVersion;
-use quorate_core::error::RequestError;
 use quorate_core::id::Key;
 use quorate_core::transaction::{
     Compare, Condition, Op, OpResult, PagesId, ReadConsistency, ResponsePayload, Revision, Snapshot, StrongKey,
@@ -134,10 +133,7 @@ pub(crate) async fn upload(State(app): State<Arc<App>>, request: Request) -> Res
     let key = key_in_path(&head.uri, STRONG_COLLECTION)?;
     let query = Query::of(&head.uri)?;
     check_key(&head.extensions, &key)?;
-    let level = app.runtime.replication.cluster_version();
-    if level < ClusterVersion::LARGE_COLLECTIONS {
-        return Err(RequestError::UpgradeUnfinished { level, needed: ClusterVersion::LARGE_COLLECTIONS }.into());
-    }
+    app.require(ClusterVersion::LARGE_COLLECTIONS)?;
     let body = app.read_whole_body(&head, body, PART_BYTES_MAX).await?;
     let given: CollectionUpload = parse_body(&head.extensions, &body)?;
     // A client that chose the id could overwrite the pages of another key.

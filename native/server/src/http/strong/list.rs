@@ -7,6 +7,7 @@ use axum::extract::{Request, State};
 use axum::response::Response;
 use bytes::Bytes;
 use quorate_api::{KeySummary, StrongListResponse};
+use quorate_core::cluster_version::ClusterVersion;
 use quorate_core::transaction::{
     KeyPage, KeyRange, ReadConsistency, ResponsePayload, Revision, Stored, StrongError, StrongKey, StrongQuery,
     StrongResponse,
@@ -28,8 +29,9 @@ const RESPONSE_TIME_MAX: Duration = Duration::from_secs(2);
 /// The parameters of a list.
 pub(crate) const LIST: &[Parameter] = &[
     PREFIX,
-    Parameter("from", Kind::Text, "the first key; to resume, pass `next` from the previous response"),
-    Parameter("to", Kind::Text, "the end of the key range, exclusive"),
+    Parameter("from", Kind::Text, "the start of the key range; to resume, pass `next` from the previous response"),
+    Parameter("to", Kind::Text, "the end of the key range, exclusive; to resume with reverse, pass `next`"),
+    Parameter("reverse", Kind::Flag, "true: list the range in descending order"),
     LIMIT,
     Parameter("at", Kind::Whole, "read as of this revision; pass the first page's for a consistent snapshot"),
     Parameter("stale", Kind::Flag, "true: read from this node's replica alone, which may be stale"),
@@ -90,23 +92,36 @@ fn escaped_bytes(key: &StrongKey) -> usize {
 }
 
 impl App {
-    /// Reads one key more than the response may hold. The next page starts with that key.
+    /// Reads one key more than the response may hold, which shows that there is a next page.
     async fn list_strong(&self, query: &Query, limit: usize) -> Result<Listed, ApiError> {
         let mut range = range(query);
         let mut at = moment(query)?;
         let timeout = query.bounded_timeout()?;
+        let is_reverse = query.flag("reverse")?.unwrap_or(false);
+        if is_reverse {
+            self.require(ClusterVersion::DESCENDING_LISTS)?;
+        }
+        // `from` is inclusive, so it resumes with the first key that is left out. `to` is exclusive.
+        let cursor = |keys: &[(StrongKey, Stored)], left_out| match is_reverse {
+            true => keys.last().map(|(key, _)| key.clone()),
+            false => Some(left_out),
+        };
         let mut keys = Vec::new();
         let mut bytes = 0;
         let mut last_clock_ms = 0;
         let begun = Instant::now();
         loop {
             let most = u32::try_from(limit + 1 - keys.len()).unwrap_or(u32::MAX);
-            let list = StrongQuery::List { range: range.clone(), at, limit: most };
+            let list = match is_reverse {
+                true => StrongQuery::ListDescending { range: range.clone(), at, limit: most },
+                false => StrongQuery::List { range: range.clone(), at, limit: most },
+            };
             let StrongResponse { revision, clock_ms, found } = match (self.strong_reply(list, timeout).await?, at) {
                 // The keys before a corrupt one are returned. The next request begins with it, and fails.
-                (Err(StrongError::Corrupt { key: next @ Some(_) }), ReadConsistency::At(revision))
+                (Err(StrongError::Corrupt { key: Some(corrupt) }), ReadConsistency::At(revision))
                     if !keys.is_empty() =>
                 {
+                    let next = cursor(&keys, corrupt);
                     return Ok(Listed { revision, clock_ms: last_clock_ms, keys, next });
                 }
                 (reply, _) => reply?,
@@ -128,10 +143,14 @@ impl App {
             match next {
                 Some(next) if !is_full => {
                     at = ReadConsistency::At(revision);
-                    range.from = next;
+                    if is_reverse {
+                        range.to = Some(next);
+                    } else {
+                        range.from = next;
+                    }
                 }
                 _ => {
-                    let next = if is_full { keys.pop().map(|(key, _)| key) } else { None };
+                    let next = if is_full { keys.pop().and_then(|(key, _)| cursor(&keys, key)) } else { None };
                     return Ok(Listed { revision, clock_ms, keys, next });
                 }
             }

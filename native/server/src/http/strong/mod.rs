@@ -22,6 +22,7 @@ use hyper::header::{ETAG, HeaderValue};
 use hyper::http::request::Parts;
 use hyper::{HeaderMap, StatusCode};
 use quorate_api::{StrongDeleteResponse, StrongPutResponse};
+use quorate_core::cluster_version::ClusterVersion;
 use quorate_core::error::RequestError;
 use quorate_core::id::Key;
 use quorate_core::limits;
@@ -56,6 +57,15 @@ pub(crate) const PREFIX: &str = "/api/v1/strong/data/";
 const BODY_OVERHEAD_BYTES: usize = 64 * 1_024;
 
 impl App {
+    /// Rejects a request that the nodes of an earlier release could not decode.
+    fn require(&self, needed: ClusterVersion) -> Result<(), ApiError> {
+        let level = self.runtime.replication.cluster_version();
+        if level < needed {
+            return Err(RequestError::UpgradeUnfinished { level, needed }.into());
+        }
+        Ok(())
+    }
+
     /// Executes a request for strong keys, and records its result in the metrics.
     async fn execute_strong(&self, query: StrongQuery, timeout: Option<Duration>) -> Result<StrongResponse, ApiError> {
         Ok(self.strong_reply(query, timeout).await??)
@@ -155,6 +165,7 @@ pub(crate) async fn get(State(app): State<Arc<App>>, request: Request) -> Result
     check_key(&head.extensions, &key)?;
     let strong_key = strong(&key)?;
     let at = moment(&query)?;
+    let is_raw = single_key::is_raw(&query, &head.headers)?;
     let get = StrongQuery::Get { key: strong_key.clone(), at };
     let StrongResponse { revision, clock_ms, found } = app.execute_strong(get, query.bounded_timeout()?).await?;
     let ResponsePayload::Key(Some(stored)) = found else {
@@ -164,9 +175,7 @@ pub(crate) async fn get(State(app): State<Arc<App>>, request: Request) -> Result
     let mut response = match ReadCondition::of(&head.headers, stored.revision) {
         ReadCondition::Fails => return Err(ApiError::precondition_failed(&key, Some(&entry()), revision)),
         ReadCondition::NotModified => StatusCode::NOT_MODIFIED.into_response(),
-        ReadCondition::Holds if single_key::wants_bytes(&head.headers) => {
-            response::bytes(&stored.value, render::seconds_left(&stored, clock_ms))
-        }
+        ReadCondition::Holds if is_raw => response::bytes(&stored.value, render::seconds_left(&stored, clock_ms)),
         ReadCondition::Holds => response::json(&entry()),
     };
     tag(response.headers_mut(), stored.revision);
@@ -191,7 +200,7 @@ pub(crate) async fn put(State(app): State<Arc<App>>, request: Request) -> Result
     let value_bytes_max = app.settings.core.value_bytes_max.min(limits::TRANSACTION_BYTES_MAX);
     let too_large = || ApiError::too_large(value_bytes_max);
     let body = super::common::body::read(&head.headers, body, value_bytes_max + BODY_OVERHEAD_BYTES, too_large).await?;
-    let (given, named) = single_key::parse_write_body(&head, &body)?;
+    let (given, named) = single_key::parse_write_body(&head, &query, &body)?;
     let ttl_ms = ttl_ms(named.merge_ttl(query.number("ttl_s")?)?)?;
     let step = Op::Put { key: strong(&key)?, value: single_key::validate_value(given.value)?, ttl_ms };
     let (Revision(revision), done) = app.change(&key, step, &head, &query).await?;

@@ -8,6 +8,7 @@ use hyper::http::Extensions;
 use quorate_api::{
     TRANSACTION_STEPS_MAX, TransactionCondition, TransactionRequest, TransactionResponse, TransactionStep, TtlUnit,
 };
+use quorate_core::cluster_version::ClusterVersion;
 use quorate_core::id::Key;
 use quorate_core::limits;
 use quorate_core::transaction::{Compare, Condition, Op, Revision, StrongKey, Transaction};
@@ -39,13 +40,18 @@ fn condition(
     check: &impl Fn(&str) -> Result<StrongKey, ApiError>,
 ) -> Result<Condition, ApiError> {
     let value = single_key::value_in_fields(given.value, given.value_base64.as_deref(), given.content_type.as_deref())?;
-    let test = match (given.revision, given.exists, value) {
-        (Some(revision), None, None) => has_revision(Revision(revision)),
-        (None, Some(exists), None) => Compare::Exists(exists),
-        (None, None, Some(value)) => Compare::Value(value),
+    let has_bound = given.at_least.is_some() || given.at_most.is_some();
+    let test = match (given.revision, given.exists, value, has_bound) {
+        (Some(revision), None, None, false) => has_revision(Revision(revision)),
+        (None, Some(exists), None, false) => Compare::Exists(exists),
+        (None, None, Some(value), false) => Compare::Value(value),
+        (None, None, None, true) => {
+            Compare::Between { min: given.at_least.unwrap_or(i64::MIN), max: given.at_most.unwrap_or(i64::MAX) }
+        }
         _ => {
             return Err(ApiError::invalid(
-                "a condition needs a \"key\" and one of \"revision\", \"value\" and \"exists\"",
+                "a condition needs a \"key\" and one of \"revision\", \"value\" and \"exists\", or else \"at_least\", \
+                 \"at_most\" or both",
             ));
         }
     };
@@ -122,6 +128,9 @@ pub(crate) async fn transact(State(app): State<Arc<App>>, request: Request) -> R
     if !transaction.is_read() {
         app.may(Access::Write, &head.headers).await?;
     }
+    if transaction.conditions.iter().any(|condition| matches!(condition.test, Compare::Between { .. })) {
+        app.require(ClusterVersion::NUMERIC_CONDITIONS)?;
+    }
     let keys = |steps: &[Op]| steps.iter().map(|step| step.key().clone()).collect::<Vec<_>>();
     let then = keys(&transaction.then);
     let otherwise = keys(&transaction.otherwise);
@@ -184,6 +193,8 @@ mod tests {
             ("{}", "is empty"),
             ("[", "the body must be JSON like"),
             (r#"{"if": [{"key": "a"}], "then": [{"get": "a"}]}"#, "one of \"revision\", \"value\" and \"exists\""),
+            (r#"{"if": [{"key": "a", "exists": true, "at_least": 1}]}"#, "or else \"at_least\""),
+            (r#"{"if": [{"key": "a", "at_most": 0.5}]}"#, "whole number"),
             (r#"{"then": [{"get": "a", "put": "b"}]}"#, "a step must be"),
             (r#"{"then": [{"put": "a"}]}"#, "a step must be"),
             (r#"{"then": [{"put": "a", "value": 1, "ttl_s": 0}]}"#, "ttl_s must be"),

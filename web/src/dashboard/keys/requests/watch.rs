@@ -61,7 +61,7 @@ pub(crate) async fn watch(
 
 /// Returns the change of a key in an event, which also has those of longer keys.
 fn revision_of(key: &str, data: &str) -> Result<Option<Revision>, String> {
-    let WatchEvent { revision, changes } =
+    let WatchEvent { revision, changes, .. } =
         serde_json::from_str(data).map_err(|error| format!("invalid event: {error}"))?;
     let Some(change) = changes.into_iter().rfind(|change| change.key == key) else { return Ok(None) };
     if change.deleted {

@@ -62,6 +62,14 @@ impl Event {
         Self([format!("id: {revision}\n\n").into()].into())
     }
 
+    /// The end of the initial keys.
+    pub(super) fn ready(revision: Revision) -> Self {
+        Self(
+            [format!("id: {revision}\ndata: {{\"revision\":{revision},\"ready\":true,\"changes\":[]}}\n\n").into()]
+                .into(),
+        )
+    }
+
     /// Returns a comment with the reason why the stream ends.
     pub(super) fn end(error: &StrongError) -> Self {
         Self([format!(": {}: {error}\n", error.code()).into()].into())
@@ -106,8 +114,17 @@ impl Encoder {
 
     /// Encodes the event of a revision, whose data is a `WatchEvent`. TTLs count from `clock_ms`.
     pub(super) fn encode(&mut self, revision: Revision, changes: &[Change<'_>], clock_ms: u64) -> Event {
+        self.encode_after(format!("id: {revision}\ndata: {{\"revision\":{revision}"), revision, changes, clock_ms)
+    }
+
+    /// Encodes a page of the initial keys. It has no id, because a client that resumed from it would lack the rest.
+    pub(super) fn encode_initial(&mut self, revision: Revision, keys: &[Change<'_>], clock_ms: u64) -> Event {
+        self.encode_after(format!("data: {{\"revision\":{revision},\"initial\":true"), revision, keys, clock_ms)
+    }
+
+    fn encode_after(&mut self, head: String, revision: Revision, changes: &[Change<'_>], clock_ms: u64) -> Event {
         let mut frames = Vec::new();
-        let mut text = format!("id: {revision}\ndata: {{\"revision\":{revision},\"changes\":[").into_bytes();
+        let mut text = (head + ",\"changes\":[").into_bytes();
         for (index, change) in changes.iter().enumerate() {
             if index > 0 {
                 text.push(b',');

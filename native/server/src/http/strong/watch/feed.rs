@@ -1,15 +1,19 @@
 //! Reads changes from the core for all watchers of this node. However many they are, the core has two requests: one for the
 //! live watchers, and one for those that catch up. Values are read only while changes concern a watcher.
 
+use std::ops::ControlFlow;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use bytes::Bytes;
-use quorate_core::transaction::{ResponsePayload, Revision, StrongError, StrongQuery, StrongRequest, StrongResponse};
+use quorate_core::transaction::{
+    KeyPage, KeyRange, ReadConsistency, ResponsePayload, Revision, StrongError, StrongQuery, StrongRequest,
+    StrongResponse,
+};
 use tokio::sync::{Notify, OwnedSemaphorePermit, Semaphore, SemaphorePermit};
 use tokio::time::{Instant, sleep, timeout};
 
-use super::event::{Encoder, Event};
+use super::event::{Change, Encoder, Event};
 use super::registry::{Audience, Id, Page, Read, Registry, Signal};
 use crate::http::common::error::ApiError;
 use crate::memory::Pool;
@@ -28,6 +32,7 @@ const PAUSE: Duration = Duration::from_millis(10);
 const LONG_PAGE: usize = 128;
 /// The most watches that are being opened at once. Each occupies a request slot of the core meanwhile.
 const OPENING_MAX: usize = 256;
+const NO_RESPONSE: StrongError = StrongError::NoMajority { write: false };
 
 /// The watchers of this node.
 pub(crate) struct Watchers {
@@ -142,21 +147,37 @@ impl Watchers {
     }
 
     async fn read(&self, read: &Read, values: bool) -> Result<Page, StrongError> {
+        let query = StrongQuery::Events { range: read.range.clone(), since: read.since, values };
+        let StrongResponse { revision: upto, clock_ms, found } = self.query(query).await?;
+        let ResponsePayload::Events { changes, expired } = found else { return Err(NO_RESPONSE) };
+        Ok(Page { changes, expired, upto, clock_ms, has_values: values })
+    }
+
+    /// Reads the first keys of a range at a revision. Returns their event, if any, and the start of the next page.
+    pub(super) async fn initial_page(
+        &self,
+        range: KeyRange,
+        revision: Revision,
+    ) -> Result<(Option<Event>, Option<Bytes>), StrongError> {
+        // Bounds the pages that are read at once. Live watchers go first.
+        let reserved = self.events.clone().take(self.events.capacity() / 4, 0).await;
+        let _reserved = reserved.ok_or(StrongError::Overloaded)?;
+        let list = StrongQuery::List { range, at: ReadConsistency::At(revision), limit: u32::MAX };
+        let StrongResponse { clock_ms, found, .. } = self.query(list).await?;
+        let ResponsePayload::Keys(KeyPage { keys, next }) = found else { return Err(NO_RESPONSE) };
+        let keys: Vec<_> =
+            keys.iter().map(|(key, stored)| Change { key, stored: Some(stored), is_expiry: false }).collect();
+        let event = || Encoder::new(self.events.clone()).encode_initial(revision, &keys, clock_ms);
+        Ok(((!keys.is_empty()).then(event), next))
+    }
+
+    async fn query(&self, query: StrongQuery) -> Result<StrongResponse, StrongError> {
         let deadline = Instant::now() + READ_TIMEOUT;
         loop {
-            let query = StrongQuery::Events { range: read.range.clone(), since: read.since, values };
             let left = deadline.saturating_duration_since(Instant::now());
-            match self.runtime.strong(StrongRequest { query, timeout: Some(left) }).await {
-                Some(Ok(StrongResponse {
-                    revision: upto,
-                    clock_ms,
-                    found: ResponsePayload::Events { changes, expired },
-                })) => {
-                    return Ok(Page { changes, expired, upto, clock_ms, has_values: values });
-                }
+            match self.runtime.strong(StrongRequest { query: query.clone(), timeout: Some(left) }).await {
                 Some(Err(StrongError::Overloaded)) if left > PAUSE => sleep(PAUSE).await,
-                Some(Err(error)) => return Err(error),
-                Some(Ok(_)) | None => return Err(StrongError::NoMajority { write: false }),
+                reply => return reply.unwrap_or(Err(NO_RESPONSE)),
             }
         }
     }
@@ -171,19 +192,18 @@ pub(super) struct Subscription {
 }
 
 impl Subscription {
-    /// Returns the next event, and the subscription unless that event is its last one.
-    pub(super) async fn next(subscription: Option<Self>) -> Option<(Event, Option<Self>)> {
-        let this = subscription?;
+    /// Waits for the next event. Breaks with the last one.
+    pub(super) async fn next(&self) -> ControlFlow<Event, Event> {
         let mut is_silent = false;
         loop {
-            if let Some(end) = this.signal.end.get() {
-                return Some((end.clone(), None));
+            if let Some(end) = self.signal.end.get() {
+                return ControlFlow::Break(end.clone());
             }
-            if let Some(event) = this.take(is_silent) {
-                return Some((event, Some(this)));
+            if let Some(event) = self.take(is_silent) {
+                return ControlFlow::Continue(event);
             }
-            let silence = if this.watchers.count() > MANY_WATCHERS { SILENCE_MAX * 2 } else { SILENCE_MAX };
-            is_silent = timeout(silence, this.signal.changed.notified()).await.is_err();
+            let silence = if self.watchers.count() > MANY_WATCHERS { SILENCE_MAX * 2 } else { SILENCE_MAX };
+            is_silent = timeout(silence, self.signal.changed.notified()).await.is_err();
         }
     }
 
