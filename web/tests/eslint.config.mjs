@@ -1,10 +1,12 @@
-// The rules for all JavaScript of the repository. `cargo xtask lint` runs them.
+// The rules for all JavaScript and TypeScript of the repository. `cargo xtask lint` runs them.
 import js from "@eslint/js";
 import html from "eslint-plugin-html";
 import globals from "globals";
+import typescript from "typescript-eslint";
 
 export default [
   { files: ["**/*.js", "**/*.mjs", "**/*.html"], ...js.configs.recommended },
+  ...[js.configs.recommended, ...typescript.configs.strict].map((config) => ({ ...config, files: ["native/client/**/*.ts"] })),
   { files: ["**/*.html"], plugins: { html } },
   {
     files: ["**/*.js", "**/*.mjs", "**/*.html"],

@@ -21,6 +21,7 @@ pub(crate) fn run(workspace: &Workspace, progress: &mut Progress) -> Result<Exit
     progress.check("tidy", |_| tidy(workspace));
     progress.check("deny", |progress| deny(workspace, progress));
     progress.check("eslint", |progress| eslint(workspace, progress));
+    progress.check("client-lints", |progress| super::clients::lint(workspace, progress));
     Ok(progress.summary(again))
 }
 
@@ -76,7 +77,7 @@ fn run_deny(workspace: &Workspace, tool: &Path, arguments: &[&str]) -> Result<Ou
     command::run(Command::new(tool).args(arguments).current_dir(workspace.root())).map(|()| Outcome::Passed)
 }
 
-/// Lints the JavaScript of the web UI and the package, including their demos and tests.
+/// Lints the JavaScript of the web UI and the package, including their demos and tests, and the TypeScript client.
 pub(crate) fn eslint(workspace: &Workspace, progress: &mut Progress) -> Result<Outcome> {
     let node = match tools::node() {
         Ok(node) => node,
@@ -86,8 +87,10 @@ pub(crate) fn eslint(workspace: &Workspace, progress: &mut Progress) -> Result<O
     let tests = workspace.browser_tests();
     let mut eslint = Command::new(node);
     eslint.arg(tests.join("node_modules/eslint/bin/eslint.js")).arg("--config").arg(tests.join("eslint.config.mjs"));
-    command::run(eslint.args(["--max-warnings=0", "web", "wasm", "native/tests"]).current_dir(workspace.root()))
-        .map(|()| Outcome::Passed)
+    command::run(
+        eslint.args(["--max-warnings=0", "web", "wasm", "native/tests", "native/client"]).current_dir(workspace.root()),
+    )
+    .map(|()| Outcome::Passed)
 }
 
 fn cargo(workspace: &Workspace, arguments: &[&str]) -> Result<Outcome> {

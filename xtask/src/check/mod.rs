@@ -3,6 +3,7 @@
 pub(super) mod background;
 pub(super) mod browser;
 pub(super) mod bugs;
+pub(super) mod clients;
 pub(super) mod components;
 pub(super) mod cross;
 pub(super) mod demo_test;

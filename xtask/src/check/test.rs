@@ -13,7 +13,7 @@ use crate::build::page::{self, Quality};
 use crate::build::server;
 use crate::check::background::{self, Background};
 use crate::check::suites::{self, Depth};
-use crate::check::{cross, demo_test, deploy, generated_clients, lint, redis_failover, sim, trunk};
+use crate::check::{clients, cross, demo_test, deploy, generated_clients, lint, redis_failover, sim, trunk};
 use crate::judge;
 use crate::support::progress::{Outcome, Progress, again};
 use crate::support::tools;
@@ -38,8 +38,10 @@ enum Step {
     Tidy,
     /// Licences and sources of dependencies
     Deny,
-    /// JavaScript lints
+    /// JavaScript and TypeScript lints
     Eslint,
+    /// Lints and types of the Python client, and types of the TypeScript client
+    ClientLints,
     /// Build of the server and of all native tests
     Build,
     /// Unit and property tests of all crates
@@ -56,6 +58,8 @@ enum Step {
     Cluster,
     /// TypeScript and Python clients generated from the OpenAPI document, against a node
     Generated,
+    /// The scenarios of the Python and TypeScript clients, and the recipes, against `quorate dev`
+    Clients,
     /// Redis clients in cluster mode, while one of three nodes is killed
     Failover,
     /// The demo, run twice on the same data
@@ -149,7 +153,9 @@ impl Step {
 
     const fn phase(self) -> Phase {
         match self {
-            Self::Format | Self::Tidy | Self::Deny | Self::Eslint | Self::Build => Phase::Preparation,
+            Self::Format | Self::Tidy | Self::Deny | Self::Eslint | Self::ClientLints | Self::Build => {
+                Phase::Preparation
+            }
             Self::Clippy | Self::Doc | Self::Cross => Phase::Lints,
             Self::Protocol | Self::Sim => Phase::Simulations,
             Self::Unit
@@ -157,6 +163,7 @@ impl Step {
             | Self::Wasm
             | Self::Cluster
             | Self::Generated
+            | Self::Clients
             | Self::Failover
             | Self::Demo
             | Self::Serve
@@ -181,6 +188,7 @@ impl Step {
             Self::Tidy => lint::tidy(workspace),
             Self::Deny => lint::deny(workspace, progress),
             Self::Eslint => lint::eslint(workspace, progress),
+            Self::ClientLints => clients::lint(workspace, progress),
             Self::Build => suites::build(workspace),
             Self::Unit => suites::native(workspace, server::UNITS, depth),
             Self::Protocol => suites::native(workspace, server::PROTOCOL, depth),
@@ -189,6 +197,7 @@ impl Step {
             Self::Wasm => suites::wasm(workspace, progress, depth),
             Self::Cluster => suites::cluster(workspace, progress, depth),
             Self::Generated => generated_clients::check(workspace, progress),
+            Self::Clients => clients::check(workspace, progress),
             Self::Failover => redis_failover::check(workspace, progress),
             Self::Demo => demo_test::run(workspace, progress).map(|()| Outcome::Passed),
             Self::Serve => trunk::check_serve(workspace, progress),

@@ -9,8 +9,7 @@ use quorate_client::{Client, FeedEvent};
 use quorate_local::http::Response;
 use serde_json::{Value, json};
 
-use crate::docs::manual;
-use crate::support::{Cluster, Node, TIMEOUT, has_program, run, spawn_with_lines, wait_until, write_file};
+use crate::support::{Cluster, Node, TIMEOUT, run, wait_until, write_file};
 
 /// Sets the retention, and waits until every node knows it.
 pub(crate) fn retain(cluster: &Cluster, retention: &str) {
@@ -168,33 +167,6 @@ fn a_wait_ends_with_a_change_of_its_prefix_or_the_revocation_of_its_token() {
         wait(&|| ["b/1", "a/1"].into_iter().for_each(|key| drop(cli(&["put", key, "1"]).expect("it writes")))).json();
     assert_eq!((&page["changes"][0]["key"], &page["changes"][1]), (&json!("a/1"), &Value::Null));
     assert_eq!(wait(&|| fs::write(&tokens, format!("admin {admin}")).expect("writes")).status, 401);
-}
-
-#[test]
-fn the_consumer_of_the_manual_lists_follows_and_starts_over() {
-    if !has_program("python3") {
-        return;
-    }
-    let page = manual::read("docs/change-feed.md");
-    let script = page.split("```python\n").nth(1).and_then(|rest| rest.split("```").next()).expect("a script");
-    let cluster = Cluster::start(1, &[]);
-    let node = &cluster.nodes[0];
-    retain(&cluster, "1h");
-    node.write("a%20listed", &json!(1));
-    let (_consumer, lines) =
-        spawn_with_lines(Command::new("python3").args(["-c", script, &format!("http://{}", node.address()), "a "]));
-    let holds = |keys: Value| {
-        while serde_json::from_str::<Value>(&lines.recv_timeout(TIMEOUT).expect("a line")).ok().as_ref() != Some(&keys)
-        {
-        }
-    };
-    holds(json!({ "a listed": [{ "value": 1 }] }));
-    ["a%20followed", "other"].into_iter().for_each(|key| _ = node.write(key, &json!(2)));
-    node.request("DELETE", "/api/v1/data/a%20listed", &[], b"");
-    holds(json!({ "a followed": [{ "value": 2 }] }));
-    node.cli(&["layout", "apply", "--read-quorum", "1", "--yes"]).expect("it invalidates the cursor");
-    node.write("a%20followed", &json!(3));
-    holds(json!({ "a followed": [{ "value": 3 }] }));
 }
 
 /// A consumer that is killed after each use, and keeps only its keys and its cursor.
