@@ -43,6 +43,8 @@ impl ClusterVersion {
     pub const NUMERIC_CONDITIONS: Self = Self(19);
     /// Strong keys can be listed in descending order.
     pub const DESCENDING_LISTS: Self = Self(19);
+    /// Every node stores the body of a put as it is, if the query has its content type.
+    pub const VERBATIM_JSON: Self = Self(19);
     /// The highest version that this release supports.
     pub const NEWEST: Self = Self::KEPT_WRITES;
 

@@ -23,6 +23,7 @@ Merge = Callable[[list[Any]], Any]
 """Combines the siblings of an eventual key, newest first. It is called only if there are several."""
 
 _ATTEMPT_S = 2.0  # A node that is silent this long is skipped. The time doubles once all nodes have been tried.
+_ONLY_ATTEMPT_S = 5.0  # For a request that must not be repeated.
 _PAUSE_S = 0.1
 _FEED_WAIT_S = 5
 _WATCH_SILENCE_S = 25  # A node sends an event at least every 20 s.
@@ -112,17 +113,27 @@ class Client:
 
     def get(self, key: str, merge: Merge, **query: Any) -> Any:
         """Returns the value of a key, or None."""
-        return self._read(key, merge, query)[0]
+        return _merged(self._read(key, query)[0], merge)
 
     def put(self, key: str, value: Any, **query: Any) -> None:
         """Replaces whatever the key holds. To edit a value, use `update`."""
         self._write(key, value, query, {})
 
     def update(self, key: str, edit: Callable[[Any], Any], merge: Merge, **query: Any) -> Any:
-        """Writes `edit(value)` and returns it. A concurrent write becomes a sibling, so none is lost."""
-        value, context = self._read(key, merge, {"r": query.pop("r", None), "sloppy": query.get("sloppy")})
-        value = edit(value)
-        self._write(key, value, {**query, "merged": True}, {"X-Quorate-Context": context})
+        """Writes `edit(value)` and returns it. A concurrent write becomes a sibling, so none is lost.
+
+        The remaining TTL and the content type of bytes are kept, unless `query` has others.
+        """
+        versions, context = self._read(key, {"r": query.pop("r", None), "sloppy": query.get("sloppy")})
+        if any("type" in one for one in versions):
+            raise Error("wrong_type", f"{key!r} is a counter, set or map: use change")
+        value = edit(_merged(versions, merge))
+        kept: Object = {}
+        if versions and all("ttl_s" in one for one in versions):
+            kept["ttl_s"] = max(one["ttl_s"] for one in versions)
+        if versions and isinstance(value, bytes) and "value" not in versions[0]:
+            kept["content_type"] = versions[0]["content_type"]
+        self._write(key, value, {**kept, **query, "merged": True}, {"X-Quorate-Context": context})
         return value
 
     def delete(self, key: str, **query: Any) -> None:
@@ -247,9 +258,8 @@ class Client:
         attempts = 0
         while True:
             node = self._node
-            timeout_s = max(deadline - time.monotonic(), _PAUSE_S)
-            if can_repeat:
-                timeout_s = min(timeout_s, wait_s + _ATTEMPT_S * 2 ** min(attempts // len(self._urls), 4))
+            silence_s = _ATTEMPT_S * 2 ** min(attempts // len(self._urls), 4) if can_repeat else _ONLY_ATTEMPT_S
+            timeout_s = min(wait_s + silence_s, max(deadline - time.monotonic(), _PAUSE_S))
             try:
                 return self._attempt(node, method, _target(path, query or {}), body, headers, timeout_s, can_repeat)
             except Error as error:
@@ -271,14 +281,14 @@ class Client:
             while idle:
                 idle.pop().close()
 
-    def _read(self, key: str, merge: Merge, query: Object) -> tuple[Any, str]:
+    def _read(self, key: str, query: Object) -> tuple[list[Object], str]:
         try:
             found = self.request("GET", f"/api/v1/data/{quote(key, safe='')}", query)
         except Error as error:
             if error.code != "not_found" or error.context is None:
                 raise
-            return None, error.context
-        return _merged(found.get("siblings") or [found], merge), found["context"]
+            return [], error.context
+        return found.get("siblings") or [found], found["context"]
 
     def _write(self, key: str, value: Any, query: Object, headers: dict[str, str]) -> None:
         body = value if isinstance(value, bytes) else {"value": value}

@@ -10,6 +10,7 @@ export type Merge<T> = (siblings: T[]) => T;
 
 /** A value as the HTTP API has it: JSON, or bytes in Base64. */
 interface Stored {
+  type?: string;
   value?: Json;
   value_base64?: string;
   content_type?: string;
@@ -18,7 +19,7 @@ interface Stored {
 }
 
 /** A strong key. */
-export interface Entry extends Omit<Stored, "deadline_ms"> {
+export interface Entry extends Omit<Stored, "type" | "deadline_ms"> {
   key: string;
   revision: number;
   created_revision: number;
@@ -99,6 +100,8 @@ interface Listed {
 
 /** A node that is silent this long is skipped. The time doubles once all nodes have been tried. */
 const ATTEMPT_MS = 2_000;
+/** For a request that must not be repeated. */
+const ONLY_ATTEMPT_MS = 5_000;
 const PAUSE_MS = 100;
 const FEED_WAIT_MS = 5_000;
 /** A node sends an event at least every 20 s. */
@@ -137,7 +140,7 @@ export class Client {
 
   /** Returns the value of a key, or `undefined`. */
   async get<T>(key: string, merge: Merge<T>, query: Query = {}): Promise<T | undefined> {
-    return (await this.#read(key, merge, query)).value;
+    return merged((await this.#read(key, query)).versions, merge);
   }
 
   /** Replaces whatever the key holds. To edit a value, use `update`. */
@@ -145,12 +148,19 @@ export class Client {
     await this.#write(key, value, query, {});
   }
 
-  /** Writes `edit(value)` and returns it. A concurrent write becomes a sibling, so none is lost. */
+  /**
+   * Writes `edit(value)` and returns it. A concurrent write becomes a sibling, so none is lost.
+   * The remaining TTL and the content type of bytes are kept, unless `query` has others.
+   */
   async update<T>(key: string, edit: (value: T | undefined) => T, merge: Merge<T>, query: Query = {}): Promise<T> {
     const { r, ...rest } = query;
-    const { value, context } = await this.#read(key, merge, { r, sloppy: query["sloppy"] });
-    const edited = await edit(value);
-    await this.#write(key, edited, { ...rest, merged: true }, { "X-Quorate-Context": context });
+    const { versions, context } = await this.#read(key, { r, sloppy: query["sloppy"] });
+    if (versions.some((one) => one.type)) throw new QuorateError("wrong_type", `"${key}" is a counter, set or map: use change`);
+    const edited = await edit(merged(versions, merge));
+    const ttl_s = Math.max(...versions.map((one) => one.ttl_s ?? Infinity));
+    const bytes = edited instanceof Uint8Array && versions[0]?.value === undefined ? versions[0] : undefined;
+    const kept = { ttl_s: Number.isFinite(ttl_s) ? ttl_s : undefined, content_type: bytes?.content_type };
+    await this.#write(key, edited, { ...kept, ...rest, merged: true }, { "X-Quorate-Context": context });
     return edited;
   }
 
@@ -276,7 +286,7 @@ export class Client {
       init.body = new Uint8Array(body);
     } else if (body !== undefined) {
       headers["Content-Type"] = "application/json";
-      init.body = JSON.stringify(body);
+      init.body = JSON.stringify(body, exactly);
     }
     const canRepeat = isIdempotent || method === "GET";
     const deadline = performance.now() + this.#timeoutMs + waitMs;
@@ -284,8 +294,8 @@ export class Client {
     for (let attempts = 0; ; attempts++) {
       const node = this.#node;
       const round = Math.floor(attempts / this.#urls.length);
-      let timeoutMs = Math.max(deadline - performance.now(), PAUSE_MS);
-      if (canRepeat) timeoutMs = Math.min(timeoutMs, waitMs + ATTEMPT_MS * 2 ** round);
+      const silenceMs = canRepeat ? ATTEMPT_MS * 2 ** round : ONLY_ATTEMPT_MS;
+      const timeoutMs = Math.min(waitMs + silenceMs, Math.max(deadline - performance.now(), PAUSE_MS));
       const attempt = new Attempt(timeoutMs, signal);
       try {
         return (await (await this.#send(node, target(path, query), init, attempt)).json()) as T;
@@ -304,13 +314,13 @@ export class Client {
     }
   }
 
-  async #read<T>(key: string, merge: Merge<T>, query: Query): Promise<{ value: T | undefined; context: string }> {
+  async #read(key: string, query: Query): Promise<{ versions: Stored[]; context: string }> {
     type Found = Stored & { siblings?: Stored[]; context: string };
     try {
       const found = await this.request<Found>("GET", `/api/v1/data/${encoded(key)}`, { query });
-      return { value: merged(found.siblings ?? [found], merge), context: found.context };
+      return { versions: found.siblings ?? [found], context: found.context };
     } catch (error) {
-      if (hasCode(error, "not_found") && error.context !== null) return { value: undefined, context: error.context };
+      if (hasCode(error, "not_found") && error.context !== null) return { versions: [], context: error.context };
       throw error;
     }
   }
@@ -344,6 +354,8 @@ export class Client {
 
   async #send(node: number, path: string, init: RequestInit, attempt: Attempt): Promise<Response> {
     const headers = new Headers(init.headers);
+    // The error of `Headers` would contain the token.
+    if (/[^!-~]/.test(this.token ?? "")) throw new QuorateError("invalid_argument", "the token contains whitespace or is not ASCII");
     if (this.token) headers.set("Authorization", `Bearer ${this.token}`);
     const response = await fetch(this.#urls[node] + path, { ...init, headers, signal: attempt.signal });
     if (!response.ok) throw await errorOf(response);
@@ -481,6 +493,14 @@ function encoded(key: string): string {
   // `fetch` would resolve them, even if they are encoded.
   if (key === "." || key === "..") throw new QuorateError("invalid_argument", `the key "${key}" cannot be part of a URL`);
   return encodeURIComponent(key);
+}
+
+/** Rejects what `JSON.stringify` would turn into `null` or `{}`. */
+function exactly(_: string, value: unknown): unknown {
+  const kind = Object.prototype.toString.call(value).slice("[object ".length, -1);
+  const isExact = kind === "Number" ? Number.isFinite(value) : ["Null", "Undefined", "Boolean", "String", "Array", "Object"].includes(kind);
+  if (!isExact) throw new QuorateError("invalid_argument", `${kind === "Number" ? String(value) : kind} has no form in JSON`);
+  return value;
 }
 
 function target(path: string, query: Query): string {

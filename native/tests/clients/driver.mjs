@@ -5,6 +5,9 @@ const { Client, Lock, QuorateError } = await import(process.argv[2]);
 const FUNCTIONS = {
   union: () => (siblings) => [...new Set(siblings.flat())].sort(),
   append: (member) => (value) => [...(value ?? []), member],
+  same: () => (value) => value,
+  nan: () => NaN,
+  set: () => new Set([1]),
 };
 const objects = [{ Client: (endpoints, { token, timeout_s = 15 } = {}) => new Client(endpoints, { token, timeoutMs: timeout_s * 1000 }) }];
 

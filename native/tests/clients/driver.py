@@ -8,6 +8,7 @@ import quorate
 FUNCTIONS = {
     "union": lambda _: lambda siblings: sorted({member for sibling in siblings for member in sibling}),
     "append": lambda member: lambda value: [*(value or []), member],
+    "same": lambda _: lambda value: value,
 }
 objects = [quorate]
 

@@ -96,6 +96,17 @@ class Scenarios:
         self.assertEqual(self.fails(lambda: self.client.change("views", {"insert": ["a"]})), ("wrong_type", False))
         self.assertIsNone(self.client.strong_get("absent"))
 
+    def test_an_update_changes_only_the_value(self):
+        self.client.put("tags", ["a"], ttl_s=600)
+        self.client.update("tags", append("b"), UNION)
+        self.assertIn(self.client.request("GET", "/api/v1/data/tags").get("ttl_s"), range(1, 601))
+        self.client.put("logo", {"bytes": [1]}, content_type="image/png")
+        self.client.update("logo", {"function": "same"}, UNION)
+        logo = self.client.request("GET", "/api/v1/data/logo")
+        self.assertEqual((logo["content_type"], logo.get("ttl_s")), ("image/png", None))
+        self.client.change("set", {"insert": ["a"]})
+        self.assertEqual(self.fails(lambda: self.client.update("set", append("b"), UNION)), ("wrong_type", False))
+
     def test_requests_fail_over_from_a_dead_a_paused_and_an_isolated_node(self):
         faults = [("kill node-1", "restart node-1"), ("pause node-1", "resume node-1"), ("isolate node-1", "heal")]
         for number, (fault, recovery) in enumerate(faults, 1):
@@ -240,3 +251,7 @@ class Python(Scenarios, unittest.TestCase):
 class TypeScript(Scenarios, unittest.TestCase):
     def driver(self):
         return ["node", HERE / "driver.mjs", os.environ["COMPILED_CLIENT"]]
+
+    def test_what_json_would_distort_is_rejected(self):
+        for value in {"function": "nan"}, [{"function": "set"}]:
+            self.assertEqual(self.fails(lambda value=value: self.client.put("k", value)), ("invalid_argument", False))

@@ -8,9 +8,10 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
 use encoding_rs::UTF_8;
-use quorate_api::{ReadResponse, ReplicationResult, StoredValue, WriteResponse};
+use quorate_api::{LimitsResponse, ReadResponse, ReplicationResult, StoredValue, WriteResponse};
 use quorate_client::raw::{Request, decode, parse};
-use quorate_client::{Quorum, ReadOptions, WriteOptions};
+use quorate_client::{Client, Quorum, ReadOptions, WriteOptions};
+use quorate_core::cluster_version::ClusterVersion;
 use serde_json::value::RawValue;
 
 use super::other_kind::strong_hint;
@@ -52,14 +53,14 @@ pub(super) async fn write(
     out: &mut impl io::Write,
 ) -> Result<(), ClientError> {
     let is_delete = value.is_none();
+    let cluster = client.connect().await?;
     let request = match value {
-        Some(json) if json.is_json() && json.bytes.trim_ascii() != json.bytes => {
+        Some(json) if json.is_json() && json.bytes.trim_ascii() != json.bytes && keeps_whitespace(&cluster).await? => {
             Request::write(key, Some(json.bytes.into()), options)?.with_content_type(&json.content_type)
         }
         value => Request::write(key, value, options)?,
     };
     let request = ttl.into_iter().fold(request, Request::with_ttl);
-    let cluster = client.connect().await?;
     let response = accepted(cluster.execute(if client.json { request.in_full() } else { request }, None).await?)?;
     if is_delete && let Some(hint) = strong_hint(&cluster, key, "delete").await {
         console::note(format_args!("{key:?} still exists, because this deletes only an eventual key; {hint}"));
@@ -69,6 +70,13 @@ pub(super) async fn write(
         }
     }
     show_body(response, client, out, written_text)
+}
+
+/// Returns true if every node knows `?content_type=`. Any other would store the JSON as opaque bytes.
+async fn keeps_whitespace(cluster: &Client) -> Result<bool, ClientError> {
+    let response = accepted(cluster.execute(Request::get("/api/v1/limits?".into()), None).await?)?;
+    let limits: LimitsResponse = parse(&response.body)?;
+    Ok(limits.level >= ClusterVersion::VERBATIM_JSON.number())
 }
 
 /// Parses a value from the command line; `-` is standard input.

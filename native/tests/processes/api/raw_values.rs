@@ -20,6 +20,7 @@ fn a_raw_read_has_the_stored_bytes_and_type_and_runs_no_script() {
         for (query, header, content_type, body) in [
             ("", "text/html", "text/html", &b"<script>alert(1)</script>"[..]),
             ("?content_type=image/svg%2Bxml", "application/octet-stream", "image/svg+xml", b"<svg onload='alert(1)'/>"),
+            ("?content_type=image/svg+xml;+charset=utf-8", "text/plain", "image/svg+xml; charset=utf-8", b"<svg/>"),
             ("?content_type=application/json", "application/json", "application/json", b"{\"value\": 1}\n"),
         ] {
             assert_eq!(node.request("PUT", &format!("{path}{query}"), &[("Content-Type", header)], body).status, 200);
@@ -28,6 +29,7 @@ fn a_raw_read_has_the_stored_bytes_and_type_and_runs_no_script() {
             assert_eq!(found.header("content-security-policy"), Some("sandbox; default-src 'none'"));
             assert_eq!(found.header("x-content-type-options"), Some("nosniff"));
         }
+        assert_eq!(node.request("PUT", &format!("{path}?content_type=a%0D%0Ab"), &[], b"x").status, 400);
         assert_eq!(node.get(&path.replace("site/", "site%2F")).json()["key"], "site/index");
         assert_eq!(
             [&format!("{path}?raw=1"), &format!("{path}/?raw=true")].map(|path| node.get(path).status),

@@ -45,6 +45,18 @@ impl Query {
         }
     }
 
+    /// Parses the optional `content_type`. A type has no spaces, so one is an unescaped plus sign, as in `image/svg+xml`.
+    pub(crate) fn content_type(&self) -> Result<Option<String>, ApiError> {
+        let Some(text) = self.get("content_type") else { return Ok(None) };
+        if text.is_empty() || !text.bytes().all(|byte| byte == b' ' || byte.is_ascii_graphic()) {
+            return Err(ApiError::invalid(format!(
+                "content_type must be a media type such as image/png, not {text:?}"
+            )));
+        }
+        let (name, parameters) = text.split_at(text.find(';').unwrap_or(text.len()));
+        Ok(Some(name.trim().replace(' ', "+") + parameters))
+    }
+
     /// Parses an optional integer.
     pub(crate) fn number(&self, name: &str) -> Result<Option<u64>, ApiError> {
         let parse = |text: &str| {

@@ -110,7 +110,7 @@ pub(crate) async fn put(State(app): State<Arc<App>>, request: Request) -> Result
     let key = key_in_path(&parts.uri, PREFIX)?;
     let query = Query::of(&parts.uri)?;
     let in_header = parts.headers.get(CONTENT_TYPE).and_then(|name| name.to_str().ok());
-    let body = match query.get("content_type").or(in_header).and_then(CrdtType::of) {
+    let body = match query.content_type()?.as_deref().or(in_header).and_then(CrdtType::of) {
         Some(_) => crdt::read_body(&parts.headers, body).await?,
         None => app.read_value_body(&parts, body).await?,
     };
@@ -124,11 +124,11 @@ pub(crate) fn parse_write_body<'a>(
     query: &Query,
     body: &'a Bytes,
 ) -> Result<(PutValue<'a>, BodyOptions), ApiError> {
-    let verbatim = |content_type| {
+    let verbatim = |content_type: &str| {
         Ok((PutValue { value: raw_value(content_type, body.clone())?, json: None }, BodyOptions::default()))
     };
-    if let Some(content_type) = query.get("content_type") {
-        return verbatim(content_type);
+    if let Some(content_type) = query.content_type()? {
+        return verbatim(&content_type);
     }
     let content_type = head.headers.get(CONTENT_TYPE).map(|value| value.to_str()).transpose();
     let content_type =
