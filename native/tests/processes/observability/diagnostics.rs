@@ -63,7 +63,7 @@ fn a_cpu_profile_contains_function_and_thread_names() {
     assert_eq!(profile.status, 200, "{profile:?}");
     // Function names appear verbatim in the profile.
     let names = String::from_utf8_lossy(&profile.body);
-    assert!(names.contains("quorate_core::shard") && names.contains("io-worker"), "{} bytes", profile.body.len());
+    assert!(names.contains("quorate_core::shard") && names.contains("loop-"), "{} bytes", profile.body.len());
     for seconds in ["0", "61", "x"] {
         assert_eq!(node.get(&format!("/debug/pprof/profile?seconds={seconds}")).code(), "invalid_argument");
     }
