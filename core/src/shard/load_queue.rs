@@ -15,7 +15,6 @@ use crate::time::Time;
 const RETRIES_PER_MS: u64 = 200;
 
 #[derive(Clone, Debug)]
-#[expect(clippy::large_enum_variant, reason = "most are messages")]
 pub(super) enum Waiter {
     /// A message, which may be from this node.
     Message { from: NodeId, slice: Slice, message: ShardMessage },

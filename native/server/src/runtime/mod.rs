@@ -184,7 +184,7 @@ impl Runtime {
         let (shards, shard_inputs): (Vec<_>, Vec<_>) = (0..settings.shards).map(|_| mpsc::channel(QUEUE_MAX)).unzip();
         let (strong, strong_inputs) = mpsc::channel(QUEUE_MAX);
         let instance = identity.instance;
-        let event_sink = EventSink { metrics: metrics.clone(), watch: watch.clone() };
+        let sink = EventSink { metrics: metrics.clone(), watch: watch.clone() };
         let inbox = Inbox::new(control.clone(), shards.clone(), strong.clone(), watch.clone(), clock);
         let peers = Peers::new(identity, credentials, inbox, loops);
         peers.set_compression(settings.peer_compression);
@@ -194,21 +194,17 @@ impl Runtime {
             let event_loop = &loops.handles()[index];
             let outbox = Outbox::new(peers.on_loop(index));
             let waiters = Waiters::new(pauses.clone());
-            let machine = ShardMachine::new(shard, clock, outbox, control.clone(), waiters, event_sink.clone());
+            let machine = ShardMachine::new(shard, clock, outbox, control.clone(), waiters, sink.clone());
             pulses.extend(Driver::spawn(&format!("shard-{index}"), event_loop, clock, store.clone(), machine, inputs)?);
         }
         // The first loop has the node's other tasks.
         let last = loops.handles().len() - 1;
         let evaluators = Arc::new(Evaluators::new(strong.downgrade()));
-        let machine = StrongMachine::new(
-            loaded.strong,
-            Outbox::new(peers.on_loop(last)),
-            control.clone(),
-            evaluators.clone(),
-            Waiters::new(pauses),
-            event_sink.clone(),
-            LeaderLog::new(settings.raft.election_timeout),
-        );
+        let outbox = Outbox::new(peers.on_loop(last));
+        let waiters = Waiters::new(pauses);
+        let log = LeaderLog::new(settings.raft.election_timeout);
+        let machine =
+            StrongMachine::new(loaded.strong, outbox, control.clone(), evaluators.clone(), waiters, sink.clone(), log);
         pulses.extend(Driver::spawn("strong", &loops.handles()[last], clock, store.clone(), machine, strong_inputs)?);
         let (left_sender, left) = shared::channel(false);
         let (events, _) = broadcast::channel(EVENTS_WAITING_MAX);
@@ -220,20 +216,14 @@ impl Runtime {
             first_start.clone(),
             Announcements::new(shards.clone(), strong.clone()),
             applications,
-            event_sink,
+            sink,
             left_sender,
         );
         serve_lookups(settings, registry, machine.lookups.clone(), control.downgrade());
         let (cluster_ids, replication) = (machine.cluster_ids.clone(), machine.replication.clone());
         // Its steps may wait for the disk, and its probes must not wait for clients.
-        pulses.extend(Driver::spawn(
-            "control",
-            &loops::start("control")?,
-            clock,
-            store.clone(),
-            machine,
-            control_inputs,
-        )?);
+        let control_loop = loops::start("control")?;
+        pulses.extend(Driver::spawn("control", &control_loop, clock, store.clone(), machine, control_inputs)?);
         let interval = Interval::start(store.clone())?;
         Ok(Arc::new(Self {
             cluster_ids,

@@ -13,7 +13,7 @@ use std::time::Duration;
 use futures_util::future::{OptionFuture, join_all, join3};
 use quorate_core::node::StartError;
 use quorate_storage::{OpenError, Store};
-use tokio::signal::unix::{SignalKind, signal};
+use tokio::signal::unix::{Signal, SignalKind, signal};
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
 use tokio::time::{Instant, timeout, timeout_at};
@@ -315,11 +315,7 @@ pub async fn serve(
         let runtime = runtime.clone();
         tokio::spawn(async move { supervisor.report(runtime).await })
     };
-    tokio::select! {
-        _ = interrupt.recv() => tracing::info!("stopping: received SIGINT"),
-        _ = terminate.recv() => tracing::info!("stopping: received SIGTERM"),
-        () = runtime.left() => tracing::info!("stopping: this node has left its cluster permanently"),
-    }
+    until_stop(&mut interrupt, &mut terminate, &runtime).await;
     monitoring.abort();
     reporting.abort();
     supervisor.stops();
@@ -339,4 +335,13 @@ pub async fn serve(
     runtime.store().checkpoint()?;
     tracing::info!("stopped");
     Ok(())
+}
+
+/// Waits for a reason to stop, and logs it.
+async fn until_stop(interrupt: &mut Signal, terminate: &mut Signal, runtime: &Runtime) {
+    tokio::select! {
+        _ = interrupt.recv() => tracing::info!("stopping: received SIGINT"),
+        _ = terminate.recv() => tracing::info!("stopping: received SIGTERM"),
+        () = runtime.left() => tracing::info!("stopping: this node has left its cluster permanently"),
+    }
 }
