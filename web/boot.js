@@ -20,6 +20,19 @@ const route = () => {
 route();
 addEventListener("hashchange", route);
 
+// The start page's simulator loads beside the program, which takes it over with the events that it has missed.
+if (document.documentElement.dataset.route === "start" && !("live" in document.documentElement.dataset)) {
+  const worker = new Worker("./worker_loader.js", { type: "module" });
+  const missed = [];
+  worker.onmessage = ({ data }) => missed.push(new MessageEvent("message", { data }));
+  worker.onerror = () => missed.push(new Event("error"));
+  window["./worker_loader.js"] = () => {
+    delete window["./worker_loader.js"];
+    queueMicrotask(() => missed.forEach((event) => worker.dispatchEvent(event)));
+    return worker;
+  };
+}
+
 // The document names the program: a node that serves its dashboard names another one than for the playground.
 const { default: init } = await import(document.querySelector('link[rel="modulepreload"]').href);
 await init();

@@ -61,8 +61,7 @@ test("without JavaScript, it lists every demo, handout, lesson and exercise once
 
 test("it shows a running cluster, and leads to demos, lessons, the sandbox and the manual", () =>
   visit({ ...PROJECTOR, reducedMotion: "no-preference" }, async (page) => {
-    const first = await page.locator(".live-cluster canvas").evaluate((element) => element.toDataURL());
-    await page.waitForFunction((old) => document.querySelector(".live-cluster canvas").toDataURL() !== old, first);
+    await page.locator(".live-cluster .score", { hasText: /[2-9] acknowledged/ }).waitFor();
     await page.getByRole("button", { name: "Pause" }).click();
     await assertAccessible(page);
     for (const [name, goal] of [

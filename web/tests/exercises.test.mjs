@@ -84,6 +84,17 @@ describe("exercises", { concurrency: true }, () => {
       await Promise.all([assertRemembered(page, copied), visit(LAPTOP, copied, (other) => assertOnlyWatched(other, copied))]);
     }));
 
+  test("an unsolved attempt survives a reload", () =>
+    visit(LAPTOP, "#exercise=early-ack", async (page) => {
+      await button(page, "Practise without an ID").click();
+      await touch(page, "Node A", "Isolate");
+      await request(page, "alice", "Write", { value: "tea", via: "A" });
+      await narrates(page, /acknowledged.*Your turn/);
+      await page.reload();
+      await touch(page, "Node A", "Lose disk");
+      await shows(page, "solved");
+    }));
+
   test("a practice run on a phone has tips and Undo, but no link", () =>
     visit(PHONE, "#exercise=stale-leader", async (page) => {
       await assertUsable(page, "briefing");
@@ -112,9 +123,9 @@ describe("exercises", { concurrency: true }, () => {
     t.after(files.stop);
     await visit(LAPTOP, `${files.address}#exercise=no-such`, async (page) => {
       assert.match(await page.getByRole("alert").textContent(), /no such exercise/);
-      for (const [fragment, part] of [["#demos", ".live-cluster"], ["#lesson=old-news", ".app.learning"], ["#demo=quorums", ".demo"]]) {
+      for (const [fragment, part] of [["#demos", ".live-cluster"], ["#lesson=old-news", ".app.learning .spot"], ["#demo=quorums", ".demo .spot"]]) {
         await load(page, files.address + fragment);
-        await page.locator(`${part} .spot`).first().waitFor();
+        await page.locator(part).first().waitFor();
       }
       assert.ok(!files.served.has("homework_bg.wasm"));
       await page.goto(`${files.address}#exercise=early-ack`);

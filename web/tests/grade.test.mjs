@@ -58,6 +58,8 @@ describe("grading", () => {
       await choose(page, Buffer.from(rows.join("\r\n"), "latin1"));
       await alerts(page, "not text in the chosen encoding");
       await page.getByRole("combobox", { name: "File encoding" }).selectOption({ label: "Western European (Windows-1252)" });
+      await results(page);
+      await page.reload();
       assert.deepEqual(await results(page), ["passed", "broken", "foreign", "passed", "missing"]);
       assert.match(await page.getByRole("row", { name: "<i>Eve" }).textContent(), /under “9”.*Same solution as no\. 1/);
       assert.equal(await page.getByRole("link", { name: "Replay" }).first().evaluate((link) => link.href), bond);

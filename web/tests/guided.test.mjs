@@ -85,6 +85,7 @@ describe("every step is true, and fits each screen", () => {
         await shows(page, steps.length + 1);
         assert.equal(await page.locator('.demo-summary [href^="#lesson="]').count(), lessons.length);
         assert.notEqual(lessons.length, 0);
+        assert.equal(await page.locator(".demo-summary ol li").count(), 3, "it ends with its rule");
         if (!isNewView) return;
         await assertAccessible(page);
         await page.getByRole("link", { name: "Keep going with this cluster" }).tap();
@@ -179,7 +180,7 @@ describe("a teacher's own demo", () => {
         assert.match(await sentence(page), /is acknowledged/);
         await page.locator(".demo-term").click();
         await page.locator(".demo-definition", { hasText: JSON.parse(example).terms.quorum }).waitFor();
-        await page.getByRole("slider").press("End");
+        await page.getByRole("slider", { name: "Write quorum W" }).press("End");
         await page.locator(".demo-sentence", { hasText: "fails" }).waitFor();
         await page.reload();
         await page.locator(".demo-sentence", { hasText: "fails" }).waitFor();
@@ -238,3 +239,17 @@ describe("a teacher's own demo", () => {
       visit(PROJECTOR, `#demo=${source}`, async (page) => assert.match(await page.getByRole("alert").textContent(), message), host(text)));
   }
 });
+
+test("time can be dragged back and forth through a step", () =>
+  visit(LAPTOP, "#demo=quorums&slide=3", async (page) => {
+    await shows(page, 3);
+    const drawing = page.locator("#sheet-about");
+    const atEnd = await drawing.textContent();
+    const slider = page.getByRole("slider", { name: "Time in this step" });
+    await slider.press("Home");
+    await page.waitForFunction((old) => document.querySelector("#sheet-about").textContent !== old, atEnd);
+    assert.equal(await page.locator(".demo").getAttribute("data-state"), "moving");
+    await slider.press("End");
+    await shows(page, 3);
+    await page.waitForFunction((old) => document.querySelector("#sheet-about").textContent === old, atEnd);
+  }));

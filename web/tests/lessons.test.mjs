@@ -226,6 +226,7 @@ describe("a learner", () => {
       await page.keyboard.press("L");
       await page.locator(".lessons li").first().waitFor();
       assert.equal(await page.locator(".lessons .done").count(), 2);
+      page.once("dialog", (dialog) => dialog.accept());
       await page.getByRole("button", { name: "Reset progress" }).click();
       await page.locator(".lessons .done").first().waitFor({ state: "detached" });
       await page.keyboard.press("Escape");
@@ -318,6 +319,25 @@ describe("a teacher", () => {
         await page.evaluate((to) => (location.hash = to), hash);
         await page.locator(".lesson-status .remark", { hasText: reason }).waitFor();
       }
+    }));
+
+  test("keeps an own lesson over a reload, and hears that its solution misses the goal", () =>
+    onPage(DESK, async (page) => {
+      const builtIn = (await lessons()).find(({ id }) => id === "old-news");
+      await openFile(page, { ...builtIn, task: "Do as I say", solution: builtIn.solution.slice(0, 1) });
+      await page.locator(".remark", { hasText: "does not reach its “goal”" }).waitFor();
+      await page.reload();
+      await lesson(page).locator("h2", { hasText: "Do as I say" }).waitFor();
+      await begin(page, builtIn);
+    }));
+
+  test("links to a lesson's file beside the page", () =>
+    onPage(DESK, async (page) => {
+      const [first] = await lessons();
+      await page.route("**/week/1.json", (route) => route.fulfill({ json: { ...first, task: "Do as I say" } }));
+      await begin(page, { id: "week/1.json", task: "Do as I say" });
+      await page.reload();
+      await lesson(page).locator("h2", { hasText: "Do as I say" }).waitFor();
     }));
 
   test("shows one alone in a frame", () =>

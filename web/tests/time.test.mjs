@@ -318,7 +318,7 @@ describe("a shared run", () => {
       await page.evaluate(() => (location.hash = "#2AAAA"));
       await page.locator(".remark", { hasText: "truncated or corrupt" }).waitFor();
       await page.evaluate(() => (location.hash = "#9"));
-      await page.locator(".remark", { hasText: "another version" }).waitFor();
+      await page.locator(".remark", { hasText: "names no page or run" }).waitFor();
       assert.equal(await page.locator(".node").count(), 5);
     }));
 

@@ -136,19 +136,3 @@ test("a message is delayed and dropped, a link is cut and healed, and marked nod
     await crashed(page, 2);
     assert.deepEqual((await entries(page, "Node D")).slice(0, 3), ["Restart", "Isolate", "Inspect"]);
   }));
-
-test("the start page's cluster holds still for a menu, and can be broken, inspected and restored", () =>
-  visit({ ...PROJECTOR, reducedMotion: "no-preference" }, "", async (page) => {
-    await press(page, "Node B");
-    await page.waitForFunction(() => {
-      const image = document.querySelector(".live-cluster canvas").toDataURL();
-      window.still = { image, frames: window.still?.image === image ? window.still.frames + 1 : 0 };
-      return window.still.frames > 30;
-    });
-    await choose(page, "Crash");
-    await crashed(page, 1);
-    await touch(page, "Node B", "Inspect");
-    await page.locator(".inspector .title", { hasText: "B" }).waitFor();
-    await button(page, "Undo").click();
-    await crashed(page, 0);
-  }));

@@ -21,6 +21,12 @@ pub(crate) fn headline(group: &StrongView) -> String {
     };
     let led = format!("{} leads in term {}. {majority}", leader.node, leader.term);
     match leading.iter().find(|member| member.node != leader.node) {
+        Some(rival) if rival.term == leader.term => {
+            format!(
+                "{} and {} both lead in term {}, which Raft forbids. {majority}",
+                leader.node, rival.node, leader.term
+            )
+        }
         Some(old) => format!("{led} {} is a stale leader of term {}.", old.node, old.term),
         None => led,
     }

@@ -6,11 +6,12 @@ use std::collections::BTreeMap;
 use gloo::events::EventListener;
 use gloo::timers::callback::Timeout;
 use gloo::utils::{document, window};
-use js_sys::Array;
+use js_sys::{Array, Function, Reflect};
 use wasm_bindgen::prelude::*;
 use wasm_bindgen_futures::{JsFuture, spawn_local};
 use web_sys::{
-    Blob, Element, Event, File, HtmlAnchorElement, HtmlElement, HtmlInputElement, HtmlSelectElement, PointerEvent, Url,
+    Blob, Element, Event, File, HtmlAnchorElement, HtmlElement, HtmlInputElement, HtmlSelectElement, MouseEvent,
+    PointerEvent, Url,
 };
 use yew::TargetCast;
 
@@ -80,6 +81,16 @@ pub(crate) fn keep(name: &str, value: &str) {
     UNSAVED.with_borrow_mut(
         |unsaved| if is_saved { unsaved.remove(name) } else { unsaved.insert(name.into(), value.into()) },
     );
+}
+
+/// Removes the values whose names start with a prefix.
+pub(crate) fn forget(prefix: &str) {
+    UNSAVED.with_borrow_mut(|unsaved| unsaved.retain(|name, _| !name.starts_with(prefix)));
+    let Ok(Some(storage)) = window().local_storage() else { return };
+    let names = (0..storage.length().unwrap_or(0)).filter_map(|index| storage.key(index).ok()?);
+    for name in names.filter(|name| name.starts_with(prefix)).collect::<Vec<_>>() {
+        drop(storage.remove_item(&name));
+    }
 }
 
 /// Focuses an element as soon as it is visible. That can take several renders: a view first measures its canvas.
@@ -160,13 +171,41 @@ pub(crate) fn show_address(text: &str) -> String {
     window().location().href().unwrap_or_default()
 }
 
-/// Copies text to the clipboard, if the browser allows it.
-pub(crate) fn copy(text: &str) {
-    // Outside a secure context there is no clipboard, although the binding is not optional.
-    if js_sys::Reflect::get(&window().navigator(), &"clipboard".into()).is_ok_and(|clipboard| clipboard.is_object()) {
-        let written = JsFuture::from(window().navigator().clipboard().write_text(text));
-        spawn_local(async move { drop(written.await) });
+/// Like [`show_address`], and keeps a text in this entry of the history. It is back after a reload or Back, but no link
+/// has it.
+pub(crate) fn remember(fragment: &str, text: &str) {
+    if let Ok(history) = window().history() {
+        drop(history.replace_state_with_url(&text.into(), "", Some(&format!("#{fragment}"))));
     }
+}
+
+/// Returns the text of this entry of the history.
+#[must_use]
+pub(crate) fn remembered() -> Option<String> {
+    window().history().ok()?.state().ok()?.as_string()
+}
+
+/// Selects the text of an element or an input field, and copies it. Returns false if it is only selected. Unlike the
+/// Clipboard API, this works on pages served over plain HTTP.
+pub(crate) fn copy_contents(element: &Element) -> bool {
+    let call = |object: &JsValue, method: &str, argument: &JsValue| {
+        Reflect::get(object, &method.into()).ok()?.dyn_into::<Function>().ok()?.call1(object, argument).ok()
+    };
+    let copy = || {
+        match element.dyn_ref::<HtmlInputElement>() {
+            Some(field) => field.select(),
+            None => _ = call(&call(&document(), "getSelection", &JsValue::UNDEFINED)?, "selectAllChildren", element)?,
+        }
+        call(&document(), "execCommand", &"copy".into())?.as_bool()
+    };
+    copy().unwrap_or(false)
+}
+
+/// Copies the element before the button that was pressed.
+pub(crate) fn copy_previous(event: &MouseEvent) -> bool {
+    let button = event.target_dyn_into::<Element>();
+    let previous = button.and_then(|button| button.previous_element_sibling());
+    previous.is_some_and(|previous| copy_contents(&previous.query_selector("input").ok().flatten().unwrap_or(previous)))
 }
 
 /// Downloads text as a file.

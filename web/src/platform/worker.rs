@@ -4,7 +4,7 @@
 use std::cell::RefCell;
 use std::rc::Rc;
 
-use js_sys::{Array, Uint8Array};
+use js_sys::{Array, Function, Reflect, Uint8Array};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use wasm_bindgen::prelude::*;
@@ -42,7 +42,8 @@ impl Link {
     ) -> Result<Self, String> {
         let options = WorkerOptions::new();
         options.set_type(WorkerType::Module);
-        let worker = Worker::new_with_options(script, &options).map_err(|error| format!("{error:?}"))?;
+        let worker = started_early(script).map_or_else(|| Worker::new_with_options(script, &options), Ok);
+        let worker = worker.map_err(|error| format!("{error:?}"))?;
         let channel = Rc::new(Channel { worker, waiting: RefCell::new(Some(Vec::new())) });
         let (broken, listening) = (receive.clone(), Rc::clone(&channel));
         let on_message = Closure::<dyn FnMut(MessageEvent)>::new(move |message: MessageEvent| {
@@ -70,6 +71,12 @@ impl Link {
             None => self.channel.post(&bytes),
         }
     }
+}
+
+/// Takes over a Worker that `boot.js` has started. That leaves a function under the name of its script.
+fn started_early(script: &str) -> Option<Worker> {
+    let take: Function = Reflect::get(&js_sys::global(), &script.into()).ok()?.dyn_into().ok()?;
+    take.call0(&JsValue::UNDEFINED).ok()?.dyn_into().ok()
 }
 
 impl Channel {

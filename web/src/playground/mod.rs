@@ -11,6 +11,7 @@ mod frame;
 mod grade;
 pub(crate) mod lesson;
 pub mod msg;
+mod own_file;
 pub(crate) mod palette;
 pub mod panels;
 mod progress;

@@ -67,6 +67,10 @@ pub(crate) fn shortcut_item(label: &str, shortcut: Shortcut, dispatch: &Dispatch
 pub enum LessonMsg {
     /// Starts the built-in lesson with this id.
     Begin(&'static str),
+    /// The file of the lesson that is loading has been downloaded, or the reason why not.
+    Downloaded(Result<String, String>),
+    /// The solution of a teacher's lesson has been played. True if it has reached the goal.
+    Rehearsed(bool),
     /// Shows the next tip.
     Tip,
     /// Plays the stored solution.

@@ -170,6 +170,7 @@ pub(crate) fn responses(done: &[&OperationView], is_stale: bool) -> String {
         Some(OutcomeView::Found(values)) => match &values[..] {
             [] => format!("returned nothing{stale}"),
             [value] => format!("returned “{}”{stale}", format::short(value, 32)),
+            [a, b] => format!("returned 2 siblings, “{}” and “{}”", format::short(a, 16), format::short(b, 16)),
             siblings => format!("returned {} siblings", siblings.len()),
         },
         _ => "is acknowledged".into(),

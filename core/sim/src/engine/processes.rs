@@ -27,7 +27,7 @@ impl World {
     /// Ends the process of a node. A prefix of its unsynced batches may survive.
     pub(super) fn end_process(&mut self, host: HostIndex, state: ProcessState) {
         self.observe_raft_exit(host);
-        if self.cluster.hosts[host].crash(self.cluster.now, state) {
+        if self.cluster.hosts[host].crash(self.cluster.now, state, self.cluster.setting.loses_unsynced) {
             self.checker.note(Fault::TornBatch);
         }
         for item in self.waiting.remove(&host).unwrap_or_default() {

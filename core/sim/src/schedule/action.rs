@@ -69,6 +69,9 @@ pub struct Setting {
     /// True if writes without a context skip the read where that is safe, as on real nodes. Off by default, so that
     /// saved runs replay as they were recorded.
     pub optimistic_writes: bool,
+    /// True if a crash keeps no unsynced batch, so that an exercise takes no luck. No file or link has it.
+    #[serde(skip)]
+    pub loses_unsynced: bool,
     /// The optional features of the hosts.
     pub environment: Environment,
 }
@@ -97,6 +100,7 @@ impl Default for Setting {
             strong: false,
             blind_leaders: false,
             optimistic_writes: false,
+            loses_unsynced: false,
             environment: Environment::default(),
         }
     }

@@ -255,6 +255,10 @@ impl SimStore {
         0 < survivors && survivors < pending
     }
 
+    pub(super) fn drop_unsynced(&mut self) {
+        self.memory.crash();
+    }
+
     /// Returns the contents that would survive a crash now.
     pub(super) fn durable_copy(&self) -> MemoryStore {
         let mut copy = self.memory.clone();

@@ -44,7 +44,8 @@ pub(crate) fn export(page: Page, out: &Path) -> Result<usize, ExportError> {
 }
 
 fn write(mut files: Vec<(String, Bytes)>, remedy: &'static str, out: &Path) -> Result<usize, ExportError> {
-    files.retain(|(path, _)| !path.starts_with(DASHBOARD));
+    // The document links to every style sheet.
+    files.retain(|(path, _)| !path.starts_with(DASHBOARD) || Path::new(path).extension().is_some_and(|it| it == "css"));
     if files.is_empty() {
         return Err(ExportError::NoPage { remedy });
     }
@@ -69,8 +70,11 @@ mod tests {
     fn the_playground_is_written_into_an_empty_directory_and_the_dashboard_is_not() {
         let root = tempfile::tempdir().expect("a directory");
         let out = root.path().join("site");
-        let files = || ["index.html", "dashboard.js", "snippets/a.js"].map(|path| (path.to_owned(), Bytes::from("1")));
-        assert_eq!(write(files().into(), "", &out).expect("written"), 2);
+        let files = || {
+            ["index.html", "dashboard.js", "dashboard.css", "snippets/a.js"]
+                .map(|path| (path.to_owned(), Bytes::from("1")))
+        };
+        assert_eq!(write(files().into(), "", &out).expect("written"), 3);
         assert!(out.join("index.html").exists() && out.join("snippets/a.js").exists());
         assert!(!out.join("dashboard.js").exists());
         let refused = write(files().into(), "", &out).expect_err("it is not empty").to_string();

@@ -16,6 +16,9 @@ use crate::text::{describe, format, narration};
 /// The most faults in an explanation, and the most consequences. The latest are kept.
 const MOMENTS_MAX: usize = 8;
 
+/// A moment, after the number of events up to it. That orders the moments of one instant.
+type Ordered = (usize, Moment);
+
 pub(super) fn collect(exercise: &Exercise, anomaly: &Anomaly, buggy: &Replay, correct: &Replay) -> Evidence {
     let (from, at, operations) = (buggy.begin, buggy.world.now(), buggy.world.view().operations);
     let mut violation = Vec::new();
@@ -46,11 +49,16 @@ pub(super) fn collect(exercise: &Exercise, anomaly: &Anomaly, buggy: &Replay, co
         None => "the invariant held".into(),
     };
     let is_relevant = |key| subject.is_none_or(|subject| &subject.key == key);
-    let events = buggy.events.iter().filter(|it| it.kind.key().is_none_or(is_relevant)).filter_map(turning_point);
+    let events = (1..).zip(&buggy.events).filter(|(_, it)| it.kind.key().is_none_or(is_relevant));
+    let events = events.filter_map(|(count, event)| Some((count, turning_point(event)?)));
     let responses = operations.iter().filter(|it| is_relevant(&it.key)).filter_map(response);
+    // A response ends a turn, so it precedes the actions of its instant.
+    let acted_at = |at| buggy.steps.iter().position(|step| Time(from.0 + step.at.0) == at);
+    let responses = responses.map(|it| (acted_at(it.at).map_or(usize::MAX, |step| buggy.events_before[step]), it));
+    let violation = violation.into_iter().map(|moment| (usize::MAX, moment)).collect();
     let mut moments = [latest(events.chain(responses).collect()), latest(faults(buggy)), violation].concat();
-    moments.retain(|moment| moment.at >= from);
-    moments.sort_by_key(|moment| moment.at);
+    moments.sort_by_key(|(order, moment)| (moment.at, *order));
+    let moments = moments.into_iter().map(|(_, moment)| moment).filter(|moment| moment.at >= from).collect();
     let is_shown = |event: &&Event| {
         !matches!(
             event.kind.message(),
@@ -84,9 +92,9 @@ fn outcome(operation: &OperationView) -> String {
     }
 }
 
-fn latest(mut moments: Vec<Moment>) -> Vec<Moment> {
-    moments.sort_by_key(|moment| moment.at);
-    moments.dedup();
+fn latest(mut moments: Vec<Ordered>) -> Vec<Ordered> {
+    moments.sort_by_key(|(_, moment)| moment.at);
+    moments.dedup_by(|a, b| a.1 == b.1);
     moments.split_off(moments.len().saturating_sub(MOMENTS_MAX))
 }
 
@@ -95,7 +103,7 @@ fn moment(at: Time, node: &NodeId, clause: &str) -> Moment {
 }
 
 /// Describes the student's faults and remedies. Links that were cut or healed together make one moment.
-fn faults(replay: &Replay) -> Vec<Moment> {
+fn faults(replay: &Replay) -> Vec<Ordered> {
     let cut = |step: &Step| if let Action::Link { cut, .. } = step.action { Some((step.at, cut)) } else { None };
     let describe = |press: &[Step]| {
         let narrated = narration::actions(press, &[]);
@@ -116,7 +124,13 @@ fn faults(replay: &Replay) -> Vec<Moment> {
         };
         Some(moment(Time(replay.begin.0 + press[0].at.0), node, &clause))
     };
-    replay.steps.chunk_by(|a, b| cut(a).is_some() && cut(a) == cut(b)).filter_map(describe).collect()
+    let mut moments = Vec::new();
+    let mut index = 0;
+    for press in replay.steps.chunk_by(|a, b| cut(a).is_some() && cut(a) == cut(b)) {
+        moments.extend(describe(press).map(|moment| (replay.events_before[index], moment)));
+        index += press.len();
+    }
+    moments
 }
 
 fn response(operation: &OperationView) -> Option<Moment> {

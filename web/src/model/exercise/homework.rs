@@ -27,6 +27,8 @@ struct Attempt {
     prepared: usize,
     checked_at: Option<Time>,
     is_judged: bool,
+    /// The number of steps and the time that were last reported.
+    reported: Option<(usize, Time)>,
 }
 
 impl Default for Homework {
@@ -54,7 +56,14 @@ impl Homework {
                 self.pacer.request(request);
             }
             Request::Start { exercise, student } => self.start(&exercise, student),
-            Request::Replay(submission) => self.replay(submission),
+            Request::Replay(submission) => {
+                self.replay(&submission);
+                self.announce(submission);
+            }
+            Request::Resume(submission) => {
+                self.replay(&submission);
+                self.pacer.request(Command::Play.into());
+            }
             Request::Wait => self.pacer.wait(),
             Request::Step => self.pacer.step(),
             Request::Grade(submission) => self.outbox.push(Response::Graded(judge(&submission))),
@@ -71,8 +80,19 @@ impl Homework {
     /// Returns the messages since the last call.
     pub fn response(&mut self) -> Vec<Response> {
         let update = self.pacer.response().filter(|_| self.attempt.is_some());
+        self.report();
         // A frame precedes its verdict.
         update.map(Box::new).map(Response::Pacer).into_iter().chain(self.outbox.drain(..)).collect()
+    }
+
+    fn report(&mut self) {
+        let (steps, now) = (self.player().applied().len(), self.player().world().now());
+        let is_still = self.pacer.is_still();
+        let Some(attempt) = &mut self.attempt else { return };
+        if attempt.reported.is_none_or(|reported| reported.0 != steps || is_still && reported.1 != now) {
+            attempt.reported = Some((steps, now));
+            self.outbox.extend(self.submission().map(Box::new).map(Response::Attempt));
+        }
     }
 
     fn start(&mut self, id: &str, student: String) {
@@ -82,12 +102,20 @@ impl Homework {
         exercise.opening(&student, true).into_iter().for_each(|command| self.pacer.complete(command));
         self.pacer.complete(Command::Watch(Some(exercise.key.clone())));
         let (begin, prepared) = (self.player().world().now(), self.player().applied().len());
-        self.attempt = Some(Attempt { exercise, student, begin, prepared, checked_at: Some(begin), is_judged: false });
+        self.attempt = Some(Attempt {
+            exercise,
+            student,
+            begin,
+            prepared,
+            checked_at: Some(begin),
+            is_judged: false,
+            reported: None,
+        });
     }
 
-    fn replay(&mut self, submission: Submission) {
+    fn replay(&mut self, submission: &Submission) {
         self.start(&submission.exercise, submission.student.clone());
-        if admit(&submission).is_ok() {
+        if admit(submission).is_ok() {
             let begin = self.player().world().now();
             for Step { at, action } in submission.steps.clone() {
                 self.pacer.complete(Command::Seek(Time(begin.0 + at.0)));
@@ -95,7 +123,6 @@ impl Homework {
             }
             self.pacer.complete(Command::Seek(Time(begin.0 + submission.end.0)));
         }
-        self.announce(submission);
     }
 
     /// Returns the student's actions so far, without the hash of the run.

@@ -25,6 +25,8 @@ pub enum Request {
     },
     /// Judges a submission, and shows its end.
     Replay(Submission),
+    /// Continues an attempt from its end.
+    Resume(Submission),
     /// Plays on to the next consequence, such as a timeout.
     Wait,
     /// Pauses just after the next message is sent or delivered.
@@ -48,6 +50,8 @@ pub enum Response {
     Pacer(Box<pacing::Response>),
     /// The verdict on the run on display, and the time from which the student acted. `None` withdraws it.
     Judged(Option<Box<(Submission, Verdict, Time)>>),
+    /// The actions so far, after each action and at the end of each turn.
+    Attempt(Box<Submission>),
     /// The response to [`Request::Grade`].
     Graded(Verdict),
 }

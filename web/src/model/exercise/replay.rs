@@ -16,6 +16,8 @@ pub(super) struct Replay {
     pub(super) world: World,
     pub(super) begin: Time,
     pub(super) steps: Vec<Step>,
+    /// The number of events before each step.
+    pub(super) events_before: Vec<usize>,
     /// The events since `begin`.
     pub(super) events: Vec<Event>,
     /// The first application of each Raft entry, which the trace does not have.
@@ -31,9 +33,17 @@ impl Replay {
             player.turn(Duration::ZERO, || false);
         }
         let (world, steps) = (player.world().clone(), submission.steps.clone());
-        let mut replay = Self { begin: world.now(), world, steps, events: Vec::new(), applied: Vec::new() };
+        let mut replay = Self {
+            begin: world.now(),
+            world,
+            steps,
+            events_before: Vec::new(),
+            events: Vec::new(),
+            applied: Vec::new(),
+        };
         for step in &submission.steps {
             replay.run_until(step.at);
+            replay.events_before.push(replay.events.len());
             if let (&Action::Message { sending, fault }, Some(buggy)) = (&step.action, buggy) {
                 let Some(sending) = replay.counterpart(buggy, sending) else { continue };
                 replay.world.apply(&Action::Message { sending, fault });

@@ -111,12 +111,11 @@ impl Student {
         }
     }
 
-    /// Follows the reference solution. Its second part is repeated if a crash happened to keep unsynced data.
+    /// Follows the reference solution.
     fn solve(mut self) -> Option<(Submission, Verdict)> {
-        let solutions: BTreeMap<String, Vec<String>> =
+        let solutions: BTreeMap<String, String> =
             serde_json::from_str(include_str!("../../../tests/solutions.json")).expect("valid solutions");
-        let (first, retry) = solutions[&self.exercise.id].split_at(1);
-        first.iter().chain(retry.iter().cycle().take(8)).find_map(|presses| self.follow(presses));
+        self.follow(&solutions[&self.exercise.id]);
         self.judged.map(|judged| (judged.0, judged.1))
     }
 }
@@ -130,6 +129,31 @@ fn the_reference_solutions_pass_for_every_student() {
         let names_both = [", but ", ", and missed"].iter().any(|link| evidence.sentence.contains(link));
         assert!(names_both && evidence.sentence.contains('“'), "{id}: {}", evidence.sentence);
     }
+}
+
+#[test]
+fn a_crash_before_the_fsync_loses_the_write_for_every_student() {
+    for number in 0..12 {
+        let verdict = Student::new("no-fsync", number).follow("alice writes tea via A; Crash A; Crash B");
+        assert!(matches!(verdict, Some(Ok(_))), "student {number}: {verdict:?}");
+    }
+}
+
+#[test]
+fn an_attempt_that_is_resumed_can_be_solved() {
+    let mut before = Student::new("early-ack", 1);
+    before.follow("Partition A; alice writes tea via A");
+    let mut after = Student::new("double-vote", 2);
+    after.exercise = before.exercise;
+    after.send(Request::Resume(before.homework.submission().expect("an attempt")));
+    assert!(matches!(after.follow("Lose disk A"), Some(Ok(_))));
+}
+
+#[test]
+fn an_explanation_lists_a_cause_before_its_effect_in_the_same_instant() {
+    let Some((_, Ok(evidence))) = Student::new("double-vote", 1).solve() else { panic!("it is solved") };
+    let position = |part: &str| evidence.moments.iter().position(|moment| moment.sentence.contains(part)).expect(part);
+    assert!(position("released") < position("B became the leader"), "{:?}", evidence.moments);
 }
 
 #[test]

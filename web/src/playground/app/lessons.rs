@@ -13,13 +13,17 @@ use super::App;
 use crate::model::Selection;
 use crate::model::focus::Focus;
 use crate::model::pacing::Request;
-use crate::platform::browser::show_address;
+use crate::platform::browser::{keep, kept, show_address};
 use crate::playground::files::protocol::FileRequest;
 use crate::playground::lesson::course::{ActionSource, Course, FrameEffect};
 use crate::playground::lesson::handout::Handout;
+use crate::playground::lesson::progress::Progress;
+use crate::playground::lesson::rehearsal;
 use crate::playground::lesson::url::LessonLink;
-use crate::playground::msg::LessonMsg;
-use crate::playground::share;
+use crate::playground::msg::{LessonMsg, Msg};
+use crate::playground::own_file::{download, is_path};
+use crate::playground::progress;
+use crate::playground::share::{self, Shared};
 
 /// The longest a request can take after the goal is reached, even if it never gets a quorum.
 const RESPONSE_MAX: Duration = Duration::from_secs(12);
@@ -29,13 +33,28 @@ const RESPONSE_MAX: Duration = Duration::from_secs(12);
 pub(super) struct PendingLesson {
     invitation: LessonLink,
     solution: Option<(Schedule, Time)>,
+    /// True if that solution is the learner's own attempt, from before a reload or Back.
+    is_restored: bool,
 }
 
 impl App {
     pub(super) fn learn(&mut self, context: &Context<Self>, msg: LessonMsg) {
         match msg {
-            LessonMsg::Begin(id) => self.accept(context, LessonLink::to(id)),
-            LessonMsg::Forget => self.progress.forget(),
+            LessonMsg::Begin(id) => {
+                let without_tips = self.course.as_ref().is_some_and(|course| course.invitation.without_tips);
+                self.accept(context, LessonLink { without_tips, ..LessonLink::to(id) }, None);
+            }
+            LessonMsg::Downloaded(Ok(text)) => self.load_lesson(context, Some(text)),
+            LessonMsg::Downloaded(Err(reason)) => self.abort_opening(reason),
+            LessonMsg::Rehearsed(is_reached) => {
+                if self.rehearsal.take().is_some() && !is_reached {
+                    self.remark = Some(rehearsal::MISSED.into());
+                }
+            }
+            LessonMsg::Forget => {
+                progress::reset();
+                self.progress = Progress::kept();
+            }
             LessonMsg::Leave => self.leave_lesson(),
             LessonMsg::Tip => self.course.iter_mut().for_each(Course::reveal_tip),
             LessonMsg::ShowMe => self.try_lesson(ActionSource::Shown),
@@ -50,30 +69,54 @@ impl App {
         self.course.as_ref().filter(|course| course.is_shown()).map(|course| &*course.handout)
     }
 
-    /// Requests a lesson named in a URL or chosen from the list.
-    pub(super) fn accept(&mut self, context: &Context<Self>, invitation: LessonLink) {
+    /// Requests a lesson named in a URL or chosen from the list. `attempt` is the learner's earlier work on it.
+    pub(super) fn accept(&mut self, context: &Context<Self>, invitation: LessonLink, attempt: Option<Shared>) {
+        let is_restored = attempt.is_some();
         let solution = match invitation.solution.as_deref().map(share::decode).transpose() {
-            Ok(shared) => shared.map(|shared| (shared.schedule, shared.moment)),
+            Ok(shared) => attempt.or(shared).map(|shared| (shared.schedule, shared.moment)),
             Err(error) => {
                 self.remark = Some(error.to_string());
                 return;
             }
         };
-        // A lesson opened from a file is not built in, so send its source along.
-        let known = self.course.as_ref().filter(|course| course.handout.id == invitation.id);
-        let source = known.and_then(|course| course.handout.source.clone());
-        let request =
-            FileRequest::Lesson { id: invitation.id.clone(), source, solution: solution.clone().map(Box::new) };
-        self.pending_lesson = PendingLesson { invitation, solution };
+        let name = invitation.id.clone();
+        self.pending_lesson = PendingLesson { invitation, solution, is_restored };
         if self.lesson().is_none() {
             self.wait_with("Loading the lesson …".into());
         }
+        if is_path(&name) {
+            context.link().send_future(async move { Msg::Lesson(LessonMsg::Downloaded(download(&name).await)) });
+        } else {
+            self.load_lesson(context, kept(&file_key(&name)));
+        }
+    }
+
+    fn load_lesson(&mut self, context: &Context<Self>, source: Option<String>) {
+        let PendingLesson { invitation, solution, .. } = &self.pending_lesson;
+        let request =
+            FileRequest::Lesson { id: invitation.id.clone(), source, solution: solution.clone().map(Box::new) };
         self.request_files(context, &request);
     }
 
+    /// Opens the text of a lesson's file.
+    pub(super) fn open_lesson_file(&mut self, context: &Context<Self>, text: String) {
+        self.request_files(context, &FileRequest::Lesson { id: String::new(), source: Some(text), solution: None });
+    }
+
     /// Starts a lesson once it has loaded, or replays the requested solution.
-    pub(super) fn begin_lesson(&mut self, handout: Handout, replay: Option<&[u8]>) {
-        let PendingLesson { mut invitation, solution } = std::mem::take(&mut self.pending_lesson);
+    pub(super) fn begin_lesson(&mut self, context: &Context<Self>, handout: Handout, replay: Option<&[u8]>) {
+        if let Some(source) = handout.source.as_ref().filter(|_| handout.is_local()) {
+            keep(&file_key(&handout.id), source);
+        }
+        let mut pending = std::mem::take(&mut self.pending_lesson);
+        if pending.invitation.id != handout.id {
+            pending = PendingLesson::default();
+        } else if pending.solution.is_some() && replay.is_none() {
+            // The link came before the file.
+            self.pending_lesson = pending;
+            return self.load_lesson(context, handout.source);
+        }
+        let PendingLesson { mut invitation, solution, is_restored } = pending;
         let layers = handout.layers.iter().flatten();
         if let Some(Err(cause)) =
             crate::views::catalog::drawing(handout.view).map(|drawing| drawing.check_layers(layers))
@@ -86,13 +129,17 @@ impl App {
         self.panes.set_aside(true);
         self.model.borrow_mut().stage = handout.view;
         self.model.borrow_mut().focus = handout.focus(handout.view);
-        show_address(&invitation.to_string());
+        if !is_restored {
+            self.link_address(&invitation.to_string());
+        }
+        let on_end = context.link().callback(|is_reached| Msg::Lesson(LessonMsg::Rehearsed(is_reached)));
+        self.rehearsal = handout.source.as_ref().and_then(|_| rehearsal::start(&handout, on_end));
         let key = eventual_key(&handout).map_or(Selection::Nothing, Selection::Key);
         let (run, jumps) = self.shown_run();
         let mut course = Course::new(handout, invitation, (run, jumps));
         self.forward(replay.unwrap_or(&course.handout.opening));
         if let Some((schedule, moment)) = solution {
-            course.source = ActionSource::Shared;
+            course.source = if is_restored { ActionSource::Own } else { ActionSource::Shared };
             if !is_alike(&schedule.setting, &course.handout.setting) {
                 self.send(Command::Change(schedule.setting));
                 self.send(Command::Seek(moment));
@@ -137,6 +184,7 @@ impl App {
     fn leave_lesson(&mut self) {
         (self.course, self.dialog) = (None, None);
         show_address("sandbox");
+        self.follow_address(true);
         self.panes.set_aside(self.embedded);
         self.model.borrow_mut().focus = Focus::default();
         self.send(Command::Before);
@@ -208,6 +256,11 @@ impl App {
         let beside = self.model.borrow().beside.as_ref().map(|beside| beside.branch);
         self.send(Command::Beside(branch.filter(|branch| Some(*branch) != beside)));
     }
+}
+
+/// Names the stored file of a teacher's lesson.
+fn file_key(id: &str) -> String {
+    format!("quorate.lesson-file.{id}")
 }
 
 /// Returns the key that a lesson is about, unless that is a strong key, which has no owners on the ring.

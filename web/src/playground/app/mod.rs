@@ -5,6 +5,7 @@ mod actions;
 mod layout;
 mod lessons;
 mod runs;
+mod saving;
 
 use std::cell::RefCell;
 use std::rc::Rc;
@@ -32,7 +33,6 @@ use crate::platform::browser::{
     after, is_embedded, media_matches, now_ms, on_mouse_choice, on_mouse_press, post_to_parent,
 };
 use crate::platform::worker::{self, Link};
-use crate::playground::demo::file::is_demo;
 use crate::playground::files::protocol::{FileRequest, FileResponse};
 use crate::playground::lesson::course::Course;
 use crate::playground::lesson::progress::Progress;
@@ -67,6 +67,9 @@ pub(crate) struct Props {
     /// Called with the text of a demo file that the user has opened or dropped.
     #[prop_or_default]
     pub(crate) on_demo: Callback<String>,
+    /// The text of a file to open at the start.
+    #[prop_or_default]
+    pub(crate) file: Option<AttrValue>,
 }
 
 /// The playground's root component.
@@ -97,7 +100,10 @@ pub(crate) struct App {
     course: Option<Course>,
     /// The lesson that is loading.
     pending_lesson: lessons::PendingLesson,
+    /// The simulator that tries the solution of a teacher's lesson.
+    rehearsal: Option<Link>,
     progress: Progress,
+    saving: saving::Saving,
     /// A run number, and the message that replaces the stage until a later run arrives.
     opening: Option<(u32, String)>,
     export: Option<Export>,
@@ -148,6 +154,9 @@ impl Component for App {
             app.send(Command::Pause);
         }
         app.open_address(context);
+        if let Some(text) = &context.props().file {
+            app.open_text(context, text.to_string());
+        }
         app
     }
 
@@ -168,7 +177,7 @@ impl Component for App {
                 self.failure = Some(recovery::sentence(&self.model.borrow()));
                 self.simulator = None;
             }
-            Msg::Files(response) => self.handle_file_response(response),
+            Msg::Files(response) => self.handle_file_response(context, response),
             Msg::Refresh => self.refresh = None,
             Msg::Shortcut(Shortcut::Save) if self.failure.is_some() => self.save_failed_run(context),
             Msg::Shortcut(shortcut) => self.shortcut(shortcut),
@@ -187,12 +196,15 @@ impl Component for App {
             Msg::Branch(id) => self.send(Command::Branch(id)),
             Msg::Address => self.open_address(context),
             Msg::Lesson(msg) => self.learn(context, msg),
-            Msg::OpenText(text) if is_demo(&text) => context.props().on_demo.emit(text),
-            Msg::OpenText(text) => self.request_files(context, &FileRequest::Open(text)),
+            Msg::OpenText(text) => self.open_text(context, text),
             Msg::Parent(line) => self.handle_parent_message(&line),
             Msg::Taken(taken) => self.take(taken),
         }
         self.redraw()
+    }
+
+    fn rendered(&mut self, context: &Context<Self>, _: bool) {
+        self.save(context);
     }
 
     fn view(&self, context: &Context<Self>) -> Html {

@@ -10,15 +10,17 @@ use quorate_sim::player::{Command, Run};
 use yew::prelude::*;
 
 use super::actions::last_key;
+use super::saving::saved_run;
 use super::{App, Export};
 use crate::components::shortcuts::Shortcut;
 use crate::model::Model;
 use crate::model::focus::Focus;
-use crate::platform::browser::{address, read, save, show_address};
+use crate::platform::browser::{address, read, save};
 use crate::platform::worker::{self, Link};
 use crate::playground::files::protocol::{FileRequest, FileResponse};
 use crate::playground::lesson::url::LessonLink;
 use crate::playground::msg::{Dialog, Dispatch, LessonMsg, Msg};
+use crate::playground::own_file::Kind;
 use crate::playground::share::{self, Look, Seed, Shared};
 use crate::text::format;
 
@@ -45,19 +47,32 @@ impl App {
         (self.remark, self.opening) = (Some(reason), None);
     }
 
-    pub(super) fn handle_file_response(&mut self, response: Option<FileResponse>) {
+    pub(super) fn handle_file_response(&mut self, context: &Context<Self>, response: Option<FileResponse>) {
+        // Only a recording needs the Worker any longer.
+        if !matches!(response, Some(FileResponse::Ready | FileResponse::Seen(_) | FileResponse::Recording(..))) {
+            self.files = None;
+        }
         match response {
-            Some(FileResponse::Ready | FileResponse::Seen(_)) => return,
-            Some(FileResponse::Recording(replication, missing)) => return self.replay(replication, missing),
+            Some(FileResponse::Ready | FileResponse::Seen(_)) => {}
+            Some(FileResponse::Recording(replication, missing)) => self.replay(replication, missing),
             Some(FileResponse::Run(schedule, moment)) => self.open(*schedule, moment),
-            Some(FileResponse::Lesson(handout, replay)) => self.begin_lesson(*handout, replay.as_deref()),
+            Some(FileResponse::Lesson(handout, replay)) => self.begin_lesson(context, *handout, replay.as_deref()),
             Some(FileResponse::Text(text)) => {
                 save(&format!("quorate-run-{}.json", self.model.borrow().setting.seed), &text);
             }
             Some(FileResponse::Refused(reason)) => self.abort_opening(reason),
             None => self.abort_opening("The worker that reads and writes files has crashed.".into()),
         }
-        self.files = None;
+    }
+
+    /// Opens a file of any kind.
+    pub(super) fn open_text(&mut self, context: &Context<Self>, text: String) {
+        match Kind::of(&text) {
+            Ok(Kind::Demo) => context.props().on_demo.emit(text),
+            Ok(Kind::Lesson) => self.open_lesson_file(context, text),
+            Ok(Kind::Recording | Kind::Run) => self.request_files(context, &FileRequest::Open(text)),
+            Err(reason) => self.abort_opening(reason),
+        }
     }
 
     /// Switches to playing a recording of a real cluster.
@@ -104,7 +119,7 @@ impl App {
                     Some(share::encode(&shared)).filter(|text| text.len() <= share::TEXT_MAX).unwrap_or_default();
                 // During a lesson, keep the lesson's URL in the address bar rather than that of one moment.
                 if !text.is_empty() && self.lesson().is_none() {
-                    show_address(&text);
+                    self.link_address(&text);
                 }
                 self.show_share(text);
             }
@@ -152,6 +167,14 @@ impl App {
     /// Opens the run or lesson in the URL, if there is one.
     pub(super) fn open_address(&mut self, context: &Context<Self>) {
         let Some(text) = address() else { return };
+        let saved = saved_run();
+        self.follow_address(saved.is_some());
+        if let Some(invitation) = LessonLink::read(&text) {
+            return self.accept(context, invitation, saved);
+        }
+        if let Some(saved) = saved {
+            return self.open_shared(saved);
+        }
         match text.as_str() {
             "#lessons" => return self.open_dialog(Dialog::Lessons),
             "#sandbox" if self.lesson().is_some() => return self.learn(context, LessonMsg::Leave),
@@ -160,10 +183,6 @@ impl App {
             demo if demo.starts_with("#demo=") => return,
             _ => {}
         }
-        if let Some(invitation) = LessonLink::read(&text) {
-            self.accept(context, invitation);
-            return;
-        }
         if let Some(Seed { seed, mode, features, moment }) = share::seed(&text) {
             self.wait_for(moment);
             self.send(Command::Seed(seed, mode, features, moment));
@@ -171,16 +190,18 @@ impl App {
             return;
         }
         match share::decode(&text) {
-            Ok(shared) => {
-                self.open(shared.schedule, shared.moment);
-                self.model.borrow_mut().stage = shared.look.view;
-                self.pending_marks = Some((self.shown_run().0, shared.look.selection, shared.bookmarks));
-                self.remark = Some(PAUSED_HINT.into());
-                if let Some(hash) = shared.hash {
-                    self.request_export(Export::Check(hash));
-                }
-            }
+            Ok(shared) => self.open_shared(shared),
             Err(error) => self.remark = Some(error.to_string()),
+        }
+    }
+
+    fn open_shared(&mut self, shared: Shared) {
+        self.open(shared.schedule, shared.moment);
+        self.model.borrow_mut().stage = shared.look.view;
+        self.pending_marks = Some((self.shown_run().0, shared.look.selection, shared.bookmarks));
+        self.remark = Some(PAUSED_HINT.into());
+        if let Some(hash) = shared.hash {
+            self.request_export(Export::Check(hash));
         }
     }
 

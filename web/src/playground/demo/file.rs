@@ -36,6 +36,9 @@ pub struct Demo {
     /// The question that it answers, in one line.
     #[serde(default)]
     pub(crate) summary: String,
+    /// Its rule and what follows from it, for the last screen.
+    #[serde(default)]
+    pub(crate) takeaways: Vec<String>,
     /// The ids of the lessons that practise its subject.
     #[serde(default)]
     pub(crate) lessons: Vec<String>,
@@ -109,12 +112,6 @@ pub(crate) struct Scene {
     pub(crate) positions: Positions,
     /// The script of the whole demo for these positions.
     pub(crate) script: Script,
-}
-
-/// Returns true if a text looks like a demo file, even an invalid one.
-#[must_use]
-pub(crate) fn is_demo(text: &str) -> bool {
-    text.contains("\"steps\"") && text.contains("\"say\"") && !text.contains("\"goal\"")
 }
 
 impl Demo {

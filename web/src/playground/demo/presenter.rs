@@ -26,13 +26,22 @@ enum Phase {
     /// The simulator is computing the end of the step.
     Computing { animate: bool },
     /// The simulator is returning to the start of the animation.
-    Rewinding { from: Time, animation: Animation },
+    Rewinding { from: Time },
     /// The step is being animated. `sought` is the time of the frame that is on its way.
-    Animating { animation: Animation, began_ms: f64, elapsed_ms: f64, sought: Option<Time> },
+    Animating { clock: Clock, elapsed_ms: f64, sought: Option<Time> },
     /// The end of the step is shown.
     Still,
     /// The run has left the script, and the simulator paces it.
     Forked,
+}
+
+/// What moves an animation.
+#[derive(Clone, Copy, Debug, PartialEq)]
+enum Clock {
+    /// The screen's time, from this instant on.
+    Since { began_ms: f64 },
+    /// The viewer. `has_moved` is true until the position has been requested.
+    Dragged { has_moved: bool },
 }
 
 /// The sentence of a step.
@@ -51,6 +60,8 @@ pub(crate) struct Presenter {
     caption: Caption,
     /// The end of the last step that was computed.
     end: Option<Time>,
+    /// Its animation; `None` if it takes no time.
+    animation: Option<Animation>,
     phase: Phase,
     /// The number of the latest cue that was sent.
     cue: u32,
@@ -61,7 +72,16 @@ impl Presenter {
     /// Creates a presenter that shows no step yet.
     #[must_use]
     pub(crate) fn new(demo: Rc<Demo>) -> Self {
-        Self { demo, scene: None, caption: Caption::default(), end: None, phase: Phase::Still, cue: 0, trees: None }
+        Self {
+            demo,
+            scene: None,
+            caption: Caption::default(),
+            end: None,
+            animation: None,
+            phase: Phase::Still,
+            cue: 0,
+            trees: None,
+        }
     }
 
     /// Returns the step that is shown or being computed.
@@ -105,15 +125,33 @@ impl Presenter {
 
     /// Makes up for a time in which the animation was held.
     pub(crate) fn postpone(&mut self, by_ms: f64) {
-        if let Phase::Animating { began_ms, .. } = &mut self.phase {
+        if let Phase::Animating { clock: Clock::Since { began_ms }, .. } = &mut self.phase {
             *began_ms += by_ms;
         }
     }
 
     /// Returns the animation in progress, and the screen time of its latest frame.
-    pub(crate) const fn animation(&self) -> Option<(&Animation, f64)> {
-        let Phase::Animating { animation, elapsed_ms, .. } = &self.phase else { return None };
-        Some((animation, *elapsed_ms))
+    pub(crate) fn animation(&self) -> Option<(&Animation, f64)> {
+        let Phase::Animating { elapsed_ms, .. } = self.phase else { return None };
+        Some((self.animation.as_ref()?, elapsed_ms))
+    }
+
+    /// Returns the position in the step's animation, from 0 to 1; `None` if it has none.
+    pub(crate) fn position(&self) -> Option<f64> {
+        let duration_ms = self.animation.as_ref()?.duration_ms();
+        Some(self.animation().map_or(1.0, |(_, elapsed_ms)| (elapsed_ms / duration_ms).min(1.0)))
+    }
+
+    /// Holds the animation at a position from 0 to 1.
+    pub(crate) fn drag(&mut self, position: f64) {
+        let Some(animation) = &self.animation else { return };
+        let sought = match self.phase {
+            Phase::Animating { sought, .. } => sought,
+            Phase::Still => None,
+            Phase::Computing { .. } | Phase::Rewinding { .. } | Phase::Forked => return,
+        };
+        let elapsed_ms = position * animation.duration_ms();
+        self.phase = Phase::Animating { clock: Clock::Dragged { has_moved: true }, elapsed_ms, sought };
     }
 
     /// Goes to a step.
@@ -145,17 +183,18 @@ impl Presenter {
             return vec![Command::WatchTrees(self.trees.clone())];
         }
         let Some(progress) = progress else { return Vec::new() };
+        let duration_ms = self.animation.as_ref().map_or(0.0, Animation::duration_ms);
         match &mut self.phase {
             Phase::Computing { animate } => {
                 let animate = *animate;
                 return self.arrive(&progress, model, animate);
             }
-            Phase::Rewinding { from, animation } if model.playback.now == *from => {
+            Phase::Rewinding { from } if model.playback.now == *from => {
                 self.phase =
-                    Phase::Animating { animation: animation.clone(), began_ms: now_ms, elapsed_ms: 0.0, sought: None };
+                    Phase::Animating { clock: Clock::Since { began_ms: now_ms }, elapsed_ms: 0.0, sought: None };
             }
-            Phase::Animating { animation, elapsed_ms, .. }
-                if *elapsed_ms >= animation.duration_ms() && Some(model.playback.now) == self.end =>
+            Phase::Animating { elapsed_ms, sought, .. }
+                if *elapsed_ms >= duration_ms && Some(model.playback.now) == self.end && *sought == self.end =>
             {
                 self.phase = Phase::Still;
             }
@@ -167,11 +206,15 @@ impl Presenter {
 
     /// Advances the animation. A slow simulator gets fewer frames, not a backlog.
     pub(crate) fn tick(&mut self, now_ms: f64) -> Option<Command> {
-        let Phase::Animating { animation, began_ms, elapsed_ms, sought: sought @ None } = &mut self.phase else {
+        let Phase::Animating { clock, elapsed_ms, sought: sought @ None } = &mut self.phase else {
             return None;
         };
-        *elapsed_ms = (now_ms - *began_ms).max(0.0);
-        Some(Command::Seek(*sought.insert(animation.at(*elapsed_ms))))
+        match *clock {
+            Clock::Since { began_ms } => *elapsed_ms = (now_ms - began_ms).max(0.0),
+            Clock::Dragged { has_moved: true } => *clock = Clock::Dragged { has_moved: false },
+            Clock::Dragged { has_moved: false } => return None,
+        }
+        Some(Command::Seek(*sought.insert(self.animation.as_ref()?.at(*elapsed_ms))))
     }
 
     /// Returns the facts of the current state, including the controls.
@@ -205,8 +248,9 @@ impl Presenter {
         }
         (self.caption, self.end) = (self.compose(model, progress), Some(end));
         let from = animate_ms.map_or(start, |ms| start.max(Time(end.0.saturating_sub(ms.saturating_mul(1_000_000)))));
+        self.animation = (from < end).then(|| Animation::of(model, from, end));
         if animate && from < end {
-            self.phase = Phase::Rewinding { from, animation: Animation::of(model, from, end) };
+            self.phase = Phase::Rewinding { from };
             return vec![Command::Seek(from)];
         }
         self.phase = Phase::Still;

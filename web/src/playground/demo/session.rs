@@ -1,4 +1,4 @@
-//! A demo on a simulator, as the demo page and the start page show it. An action of the viewer forks the script.
+//! A demo on a simulator, as its page and its handout show it. An action of the viewer forks the script.
 
 use std::cell::RefCell;
 use std::rc::Rc;
@@ -34,6 +34,8 @@ pub(crate) enum SessionMsg {
     Send(Request),
     /// An action on the stage or in the inspector.
     View(ViewMsg),
+    /// The viewer has moved the step's time to a position from 0 to 1.
+    Drag(f64),
     /// An animation frame.
     Tick,
     /// A rendering is due.
@@ -107,6 +109,10 @@ impl Session {
             _ if self.presenter.is_preparing() => {}
             SessionMsg::Send(request) => self.send([request]),
             SessionMsg::View(msg) => self.touch(msg),
+            SessionMsg::Drag(position) => {
+                self.presenter.drag(position);
+                self.on_msg.emit(SessionMsg::Tick);
+            }
             SessionMsg::Close => self.inspect(None),
         }
         self.publish()

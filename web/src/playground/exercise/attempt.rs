@@ -8,17 +8,16 @@ use quorate_sim::player::Command;
 use yew::Callback;
 
 use crate::components::shortcuts::Shortcut;
-use crate::model::exercise::link::student_id;
+use crate::model::exercise::link::{parameter, student_id};
 use crate::model::exercise::{Exercise, Rejection, Request, Response, Submission, Verdict};
 use crate::model::syllabus::Kind;
 use crate::model::{Model, Selection, Snapshot, pacing};
 use crate::platform::browser::{self, now_ms, show_address};
 use crate::platform::worker::{self, Link};
 use crate::playground::demo::session::{REFRESH_MS, turn_to};
-use crate::playground::progress;
+use crate::playground::progress::{self, SOLUTION_PREFIX, STUDENT_KEY};
 use crate::views::common::msg::ViewMsg;
 
-const STUDENT_KEY: &str = "quorate.student";
 const WORKER_FAILED: &str = "The simulator could not load, or has stopped. Reload the page to continue.";
 
 #[derive(PartialEq, Eq)]
@@ -46,7 +45,8 @@ pub(crate) enum Msg {
     Wait,
     /// Starts or ends the replay of a judged run.
     Replay(bool),
-    Copied,
+    /// False if the browser has refused.
+    Copied(bool),
     Refresh,
 }
 
@@ -99,10 +99,27 @@ impl Attempt {
                 (attempt.student, attempt.screen) = (Some(submission.student.clone()), Screen::Starting);
                 attempt.send(Request::Replay(submission));
             }
-            Err(Rejection::NoSolution) => {}
+            Err(Rejection::NoSolution) => attempt.resume(),
             Err(error) => attempt.screen = Screen::Failed(error.to_string()),
         }
         attempt
+    }
+
+    /// Continues the attempt that was in progress before a reload or Back.
+    fn resume(&mut self) {
+        let Some(Ok(submission)) = browser::remembered().as_deref().map(Submission::from_link) else { return };
+        self.student = Some(submission.student.clone());
+        self.screen = Screen::Starting;
+        self.send(Request::Resume(submission));
+    }
+
+    /// Keeps an unsolved attempt for [`Self::resume`].
+    fn save(&self, submission: &Submission) {
+        // The address may already be that of the next page.
+        let is_here = parameter(&browser::address().unwrap_or_default(), "exercise") == self.exercise.id;
+        if is_here && self.may_act() && self.verdict.is_none() {
+            browser::remember(&format!("exercise={}", self.exercise.id), &submission.link());
+        }
     }
 
     /// Returns true if the page must be rendered.
@@ -124,7 +141,7 @@ impl Attempt {
             Msg::Tip => self.tips = self.exercise.tips.len().min(self.tips + 1),
             Msg::Wait => self.send(Request::Wait),
             Msg::Replay(is_on) => self.replay(is_on),
-            Msg::Copied => self.is_copied = true,
+            Msg::Copied(is_copied) => self.is_copied = is_copied,
             Msg::Refresh => self.refresh = None,
         }
         self.snapshot.revision += 1;
@@ -173,6 +190,7 @@ impl Attempt {
             Response::Pacer(response) => self.absorb(*response),
             Response::Judged(Some(judged)) => self.conclude(*judged),
             Response::Judged(None) => self.verdict = None,
+            Response::Attempt(submission) => self.save(&submission),
             Response::Ready | Response::Graded(_) => {}
         }
         let dispatch = self.dispatch.clone();
@@ -229,5 +247,5 @@ impl Attempt {
 
 /// Names the stored URL fragment of a student's latest solution.
 pub(super) fn solution_key(exercise: &str, student: &str) -> String {
-    format!("quorate.solution.{exercise}.{student}")
+    format!("{SOLUTION_PREFIX}{exercise}.{student}")
 }

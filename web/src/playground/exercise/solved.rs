@@ -6,7 +6,7 @@ use super::attempt::{Attempt, Msg};
 use super::run;
 use crate::model::exercise::Evidence;
 use crate::model::syllabus::{self, Kind};
-use crate::platform::browser::{address, copy, page_address};
+use crate::platform::browser::{address, copy_previous, page_address};
 use crate::views::spacetime::counterexample::figure;
 
 pub(super) fn screen(attempt @ Attempt { exercise, snapshot, .. }: &Attempt, evidence: &Evidence) -> [Html; 4] {
@@ -30,17 +30,14 @@ pub(super) fn screen(attempt @ Attempt { exercise, snapshot, .. }: &Attempt, evi
 }
 
 fn hand_in(attempt: &Attempt) -> Html {
-    let url = || page_address() + &address().unwrap_or_default();
-    let onclick = attempt.dispatch.reform(|()| Msg::Copied).reform(move |_: MouseEvent| copy(&url()));
+    let url = page_address() + &address().unwrap_or_default();
+    let onclick = attempt.dispatch.reform(|event| Msg::Copied(copy_previous(&event)));
     let purpose = if attempt.is_visitor { "The solution of " } else { "Hand in this link as " };
     html! {
         <div class="hand-in">
             if let Some(student) = attempt.student.as_ref().filter(|student| !student.is_empty()) {
-                <label><span>{purpose}<bdi>{student}</bdi></span><input readonly=true value={url()} /></label>
-                // Only a secure context has a clipboard.
-                if gloo::utils::window().is_secure_context() {
-                    <button class="button" aria-live="polite" {onclick}>{if attempt.is_copied { "Copied" } else { "Copy link" }}</button>
-                }
+                <label><span>{purpose}<bdi>{student}</bdi></span><input readonly=true value={url} /></label>
+                <button class="button" aria-live="polite" {onclick}>{if attempt.is_copied { "Copied" } else { "Copy link" }}</button>
             } else {
                 <p>{"A practice run cannot be handed in."}</p>
                 if !attempt.is_visitor { {run::button(attempt, "Enter an ID", "Solve it again under your student ID", || Msg::ShowTask)} }

@@ -29,12 +29,20 @@ pub(super) fn text(Exercise { scenario, wrong, right, invariant, .. }: &Exercise
             for (class, caption, lines, other) in rules {
                 <figure {class}>
                     <figcaption>{caption}</figcaption>
-                    for line in lines { <code class={(!other.contains(line)).then_some("differs")}>{line}</code> }
+                    for (index, line) in lines.iter().enumerate() {
+                        <code class={differs(index, lines, other).then_some("differs")}>{line}</code>
+                    }
                 </figure>
             }
         </div>
         <p><b>{"Invariant: "}</b>{invariant}</p>
     </>}
+}
+
+/// Returns true if the other rule lacks a line. If it has the same lines, their order is the difference.
+fn differs(index: usize, lines: &[String], other: &[String]) -> bool {
+    let has_same_lines = lines.len() == other.len() && lines.iter().all(|line| other.contains(line));
+    if has_same_lines { other[index] != lines[index] } else { !other.contains(&lines[index]) }
 }
 
 pub(super) fn form(Attempt { exercise, typed, student, dispatch, .. }: &Attempt) -> Html {
@@ -60,5 +68,18 @@ pub(super) fn form(Attempt { exercise, typed, student, dispatch, .. }: &Attempt)
                 <p>{"A solution counts only for this ID. A practice run cannot be handed in."}</p>
             }
         </form>
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn every_exercise_marks_a_line() {
+        for Exercise { id, wrong, right, .. } in Exercise::all() {
+            let marks = |lines: &[String], other| (0..lines.len()).any(|index| differs(index, lines, other));
+            assert!(marks(wrong, right) || marks(right, wrong), "{id}");
+        }
     }
 }

@@ -11,7 +11,7 @@ use crate::playground::lesson::handout::Handout;
 /// A request from the UI.
 #[derive(Serialize, Deserialize)]
 pub enum FileRequest {
-    /// Parses the text of a file.
+    /// Parses the text of a run or a recording.
     Open(String),
     /// Serialises a run.
     Save(Box<Run>),
@@ -19,7 +19,7 @@ pub enum FileRequest {
     Play(Box<Command>),
     /// Reads a lesson.
     Lesson {
-        /// The id of a built-in lesson.
+        /// The name of the lesson in its address. It is empty for a file that has none yet.
         id: String,
         /// The text of the lesson file, or `None` for a built-in lesson.
         source: Option<String>,

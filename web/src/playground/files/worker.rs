@@ -38,7 +38,6 @@ impl FileWorker {
                 }
                 Err(error) => FileResponse::Refused(error.to_string()),
             },
-            FileRequest::Open(text) if loader::is_lesson(&text) => lesson("", Some(text), None),
             FileRequest::Lesson { id, source, solution } => lesson(&id, source, solution.map(|solution| *solution)),
             FileRequest::Open(text) => match share::from_file(&text) {
                 Ok((schedule, moment)) => FileResponse::Run(Box::new(schedule), moment),
@@ -68,6 +67,12 @@ fn lesson(id: &str, source: Option<String>, solution: Option<(Schedule, Time)>) 
     let lesson = source.as_deref().map_or_else(|| loader::find(id), loader::read);
     match lesson {
         Ok(mut lesson) => {
+            if !id.is_empty() {
+                lesson.id = id.into();
+            } else if loader::find(&lesson.id).is_ok() {
+                // It must neither hide the built-in lesson nor solve it.
+                lesson.id.insert_str(0, "own-");
+            }
             // A solution replays with the write path on which it was recorded.
             if let Some((run, _)) = &solution {
                 lesson.start.setting.optimistic_writes = run.setting.optimistic_writes;

@@ -11,7 +11,7 @@ use super::results::{self, Filter};
 use super::table::Table;
 use crate::components::icon;
 use crate::model::exercise::{BUILD, Request, Response};
-use crate::platform::browser::{focus_on, save};
+use crate::platform::browser::{focus_on, remember, remembered, save};
 use crate::platform::worker::{HOMEWORK, Link};
 
 const REPLAY_TIMEOUT_MS: u32 = 60_000;
@@ -82,7 +82,10 @@ impl Component for GradePage {
     type Message = Msg;
     type Properties = ();
 
-    fn create(_: &Context<Self>) -> Self {
+    fn create(context: &Context<Self>) -> Self {
+        if let Some(text) = remembered() {
+            context.link().send_message(Msg::Text(Ok(text)));
+        }
         document().set_title("Grade homework · Quorate");
         Self::default()
     }
@@ -104,7 +107,10 @@ impl Component for GradePage {
                 context.link().send_message(Msg::Text(Ok(text)));
             }
             Msg::Text(text) => {
-                let table = text.and_then(|text| Table::read(&text).ok_or(NO_LINKS));
+                let table = text.and_then(|text| {
+                    // It is graded again after a reload or Back.
+                    Table::read(&text).inspect(|_| remember("grade", &text)).ok_or(NO_LINKS)
+                });
                 self.error = table.as_ref().err().copied().unwrap_or_default();
                 let Ok(table) = table else { return true };
                 (self.book, self.filter) = (Some(Gradebook::new(table)), Filter::default());

@@ -1,6 +1,8 @@
 //! `Handout`, the text of a lesson and the encoded commands that start it. The playground forwards the commands to the
 //! simulator unchanged, so it needs no code for goal conditions and mistakes.
 
+use std::time::Duration;
+
 use quorate_core::id::{Key, NodeId};
 use quorate_core::time::Time;
 use quorate_sim::lesson::{Lesson, LessonStage, LessonTool, Traffic};
@@ -10,6 +12,10 @@ use serde::{Deserialize, Serialize};
 
 use crate::model::StageView;
 use crate::model::focus::Focus;
+use crate::playground::own_file::is_path;
+
+/// The time that a solution has after its last action.
+const GOAL_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// The part of a lesson that the learner sees.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -55,6 +61,8 @@ pub struct Handout {
     pub(crate) opening: Vec<u8>,
     /// The encoded command that plays the stored solution.
     pub(crate) demonstration: Vec<u8>,
+    /// The time by which it must have reached the goal.
+    pub(crate) solution_deadline: Time,
     /// The setting that the stored solution switches to, if any.
     pub(crate) chosen: Option<Setting>,
     /// The contents of the lesson's file; `None` for a built-in lesson.
@@ -131,9 +139,17 @@ impl Handout {
             }),
             opening: learn(lesson, Vec::new(), lesson.begin),
             demonstration,
+            solution_deadline: chosen.steps.last().map_or(lesson.begin, |step| step.at.max(lesson.begin))
+                + GOAL_TIMEOUT,
             source,
             chosen: Some(chosen.setting).filter(|setting| *setting != lesson.start.setting),
         }
+    }
+
+    /// Returns true if only this browser has the lesson's file.
+    #[must_use]
+    pub(crate) fn is_local(&self) -> bool {
+        self.source.is_some() && !is_path(&self.id)
     }
 
     /// Returns true if the learner may use a tool.

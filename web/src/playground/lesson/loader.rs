@@ -1,9 +1,17 @@
 //! Loads lessons, built in or from a teacher's file. Only the file worker links this, so a first visit downloads
 //! neither lesson text nor a JSON parser.
 
-use quorate_sim::lesson::Lesson;
+use quorate_core::config::Replication;
+use quorate_core::time::Time;
+use quorate_sim::lesson::{Lesson, LessonTool};
+use quorate_sim::node_name;
+use serde_json::Value;
 
+use crate::model::clients::CLIENTS;
 use crate::model::syllabus::LESSONS;
+
+/// An earlier start is a time in the wrong unit.
+const BEGIN_MIN: Time = Time::from_ms(1);
 
 /// Returns a built-in lesson.
 ///
@@ -19,12 +27,6 @@ pub(crate) fn find(id: &str) -> Result<Lesson, String> {
     }
 }
 
-/// Returns true if a text looks like a lesson file, even an incomplete one.
-#[must_use]
-pub(crate) fn is_lesson(text: &str) -> bool {
-    text.contains("\"goal\"") && text.contains("\"hints\"")
-}
-
 /// Parses and validates a lesson file.
 ///
 /// # Errors
@@ -32,8 +34,49 @@ pub(crate) fn is_lesson(text: &str) -> bool {
 pub(crate) fn read(text: &str) -> Result<Lesson, String> {
     let lesson: Lesson =
         serde_json::from_str(text).map_err(|error| format!("This lesson cannot be read: {error}. Fix the file."))?;
-    lesson.check().map_err(|error| format!("This lesson cannot be played: {error}."))?;
-    Ok(lesson)
+    let mistake = lesson.check().err().map(|error| error.to_string());
+    match mistake.or_else(|| unknown_setting(text, &lesson)).or_else(|| mismatch(&lesson)) {
+        Some(mistake) => Err(format!("This lesson cannot be played: {mistake}.")),
+        None => Ok(lesson),
+    }
+}
+
+/// Finds a misspelt field of the setting. Saved runs may have fields of other releases, so its parser accepts any.
+fn unknown_setting(text: &str, lesson: &Lesson) -> Option<String> {
+    let file: Value = serde_json::from_str(text).ok()?;
+    let known = serde_json::to_value(&lesson.start.setting).ok()?;
+    let name = file["start"]["setting"].as_object()?.keys().find(|name| known.get(name).is_none())?;
+    Some(format!("`start.setting` has no field `{name}`"))
+}
+
+/// Finds a field that does not fit the lesson's cluster or the page.
+fn mismatch(lesson: &Lesson) -> Option<String> {
+    let setting = &lesson.start.setting;
+    let Replication { n, r, w } = setting.replication;
+    if r > n || w > n {
+        return Some(format!("`start.setting.replication` has r = {r} and w = {w}, but neither may exceed n = {n}"));
+    }
+    if lesson.strong && !setting.strong {
+        return Some("`strong` needs `\"strong\": true` in `start.setting` too".into());
+    }
+    if lesson.begin < BEGIN_MIN {
+        return Some("`begin` is before the nodes serve: it is in nanoseconds, so one second is 1000000000".into());
+    }
+    let mut nodes = setting.nodes;
+    for timed in &lesson.solution {
+        let action = serde_json::to_value(&timed.action).ok()?;
+        nodes = nodes.saturating_add(lesson.tools.contains(&LessonTool::Add).into());
+        let Some(fields) = action.as_object().and_then(|variant| variant.values().next()) else { continue };
+        if let Some(client) = fields["client"].as_str().filter(|client| !CLIENTS.contains(client)) {
+            return Some(format!("`solution` names the client {client:?}: use one of {}", CLIENTS.join(", ")));
+        }
+        let groups = fields["groups"].as_array().into_iter().flatten().filter_map(Value::as_array).flatten();
+        let mut named = ["node", "from", "to"].iter().map(|name| &fields[name]).chain(groups).filter_map(Value::as_str);
+        if let Some(node) = named.find(|node| (0..nodes).all(|index| node_name(index).as_str() != *node)) {
+            return Some(format!("`solution` names the node {node}, which this cluster does not have"));
+        }
+    }
+    None
 }
 
 #[cfg(test)]
@@ -109,8 +152,14 @@ mod tests {
             (good.replacen("\"view\": \"quorum\"", "\"view\": \"quorums\"", 1), "expected one of `ring`, `quorum`"),
             (good.replacen("\"view\"", "\"nodes\": [\"K\"], \"view\"", 1), "`nodes` names the node K"),
             (good.replacen("\"id\": \"old-news\"", "\"id\": \"Old news\"", 1), "lowercase letters"),
+            (good.replacen("\"hints\"", "\"tips\"", 1), "unknown field `tips`"),
+            (good.replacen("\"strict\"", "\"strikt\"", 1), "`start.setting` has no field `strikt`"),
+            (good.replacen("\"w\": 1", "\"w\": 5", 1), "w = 5, but neither may exceed n = 3"),
+            (good.replacen("\"calm\"", "\"strong\": true, \"calm\"", 1), "`strong` needs"),
+            (good.replace("\"bob\"", "\"Bob\""), "`solution` names the client \"Bob\""),
+            (good.replace("\"node\": \"D\"", "\"node\": \"K\""), "`solution` names the node K"),
+            (good.replacen("900000000", "900", 1).replacen("1000000000", "1000", 1), "`begin` is before"),
         ] {
-            assert!(is_lesson(&text), "{part}");
             let reason = read(&text).expect_err(part);
             assert!(reason.contains(part), "{reason}");
         }

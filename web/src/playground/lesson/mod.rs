@@ -6,4 +6,5 @@ pub(crate) mod course;
 pub(crate) mod handout;
 pub(crate) mod loader;
 pub(crate) mod progress;
+pub(crate) mod rehearsal;
 pub(crate) mod url;

@@ -88,8 +88,8 @@ pub(crate) fn seed(text: &str) -> Option<Seed> {
 /// The reason why a link or file cannot be opened.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum ShareError {
-    /// It was created by another version of the UI.
-    #[error("This link is from another version of the playground and cannot be opened here.")]
+    /// It has no known form.
+    #[error("This address names no page or run. Check its spelling; it may also be from a newer playground.")]
     Form,
     /// It exceeds the maximum length.
     #[error("This link is too long. Share the run as a file, which has no such limit.")]
@@ -128,6 +128,11 @@ pub(crate) fn decode(text: &str) -> Result<Shared, ShareError> {
     if text.len() > TEXT_MAX {
         return Err(ShareError::TooLong);
     }
+    decode_any_length(text)
+}
+
+/// Decodes a run that this browser has saved.
+pub(crate) fn decode_any_length(text: &str) -> Result<Shared, ShareError> {
     let mut letters = text.chars();
     let tag = letters.next().ok_or(ShareError::Form)?;
     let old_formats = OldFormat::tagged(tag);

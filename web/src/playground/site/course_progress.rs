@@ -15,11 +15,9 @@ pub(super) fn CourseProgress() -> Html {
     let on_storage = update.clone();
     use_memo((), |()| EventListener::new(&window(), "storage", move |_| on_storage.force_update()));
     let reset = move |_| {
-        if window().confirm_with_message("Mark all demos, lessons and exercises as not done?") == Ok(true) {
-            progress::reset();
-            update.force_update();
-            focus_on(".lectures a");
-        }
+        progress::reset();
+        update.force_update();
+        focus_on(".lectures a");
     };
     let (addresses, done): (Vec<_>, Vec<_>) =
         syllabus::items().map(|(kind, id)| (kind.address(id), progress::is_complete(kind, id))).unzip();

@@ -1,6 +1,7 @@
 //! The root of the playground's binary. It routes each address to the start page, a demo or the sandbox. The start
 //! page's text is in `index.html`, so that it is readable before any WebAssembly has loaded.
 
+mod challenge;
 mod course_progress;
 mod live_cluster;
 
@@ -19,7 +20,8 @@ use super::demo::source;
 use super::demo::url::{DemoLink, is_handout};
 use super::exercise::ExercisePage;
 use super::grade::page::GradePage;
-use crate::platform::browser::{address, is_embedded, read};
+use super::own_file::Kind;
+use crate::platform::browser::{address, follow_fragment, is_embedded, read};
 
 /// The page that an address leads to. `boot.js` has the same rule for the start page.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -50,8 +52,8 @@ impl Route {
 pub enum Msg {
     /// The address changed.
     Navigated,
-    /// The user opened a file with this text as a demo.
-    DemoFile(String),
+    /// The user opened a file with this text.
+    File(String),
 }
 
 /// The root component.
@@ -61,6 +63,8 @@ pub struct Site {
     navigations: u32,
     /// The number of demo files opened.
     files: u32,
+    /// The text of another kind of file that was dropped outside the sandbox.
+    dropped: Option<AttrValue>,
     /// The title of the document outside demos.
     title: String,
     _listeners: [EventListener; 3],
@@ -82,17 +86,27 @@ impl Component for Site {
             if let Some(file) = files.and_then(|files| files.get(0)).filter(|_| !page_opens_files) {
                 event.prevent_default();
                 let link = link.clone();
-                read(&file, move |text| link.send_message(Msg::DemoFile(text.unwrap_or_default())));
+                read(&file, move |text| link.send_message(Msg::File(text.unwrap_or_default())));
             }
         });
         let (route, title) = (current_route(), document().title());
-        Self { route, navigations: 0, files: 0, title, _listeners: [navigated, dragged, dropped] }
+        Self { route, navigations: 0, files: 0, dropped: None, title, _listeners: [navigated, dragged, dropped] }
     }
 
     fn update(&mut self, _: &Context<Self>, msg: Msg) -> bool {
-        if let Msg::DemoFile(text) = msg {
-            self.files += 1;
-            drop(window().location().set_hash(&source::keep_local(text).to_string()));
+        match msg {
+            Msg::File(text) if Kind::of(&text) == Ok(Kind::Demo) => {
+                self.files += 1;
+                follow_fragment(&source::keep_local(&text).to_string());
+            }
+            Msg::File(text) => {
+                // The sandbox opens it, once the address has changed.
+                self.dropped = Some(text.into());
+                follow_fragment("sandbox");
+                return false;
+            }
+            Msg::Navigated if self.route == Route::Sandbox => self.dropped = None,
+            Msg::Navigated => {}
         }
         self.route = current_route();
         self.navigations += 1;
@@ -111,7 +125,9 @@ impl Component for Site {
             },
             Route::Exercise => html! { <ExercisePage key={self.navigations} /> },
             Route::Grade => html! { <GradePage /> },
-            Route::Sandbox => html! { <App on_demo={context.link().callback(Msg::DemoFile)} /> },
+            Route::Sandbox => {
+                html! { <App on_demo={context.link().callback(Msg::File)} file={self.dropped.clone()} /> }
+            }
         }
     }
 }

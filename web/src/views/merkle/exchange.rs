@@ -74,8 +74,10 @@ pub(super) fn draw_cost(list: &mut DrawList, cost: &Cost, layout: &Layout) {
     };
     let keys = format!("{}{}", if cost.keys > 1 { "all " } else { "" }, format::count(cost.keys, "key"));
     let all_keys = if is_narrow { keys } else { format!("{keys} with values") };
+    let (fill, ink) =
+        if cost.sent > cost.all_keys { (Token::Ink3, Token::Ink) } else { (Token::Repair, Token::RepairLine) };
     let bars = [
-        ("anti-entropy".to_owned(), cost.sent, saved, Token::Repair, Token::RepairLine),
+        ("anti-entropy".to_owned(), cost.sent, saved, fill, ink),
         (all_keys, cost.all_keys, String::new(), Token::Faint, Token::Ink2),
     ];
     let left = bars.iter().map(|bar| text_width(&bar.0, font, 600) + 1.2 * font).fold(layout.centers[0], f64::max);

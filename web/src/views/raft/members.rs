@@ -103,7 +103,7 @@ fn suspicion(group: &Group<'_>, member: &Member<'_>) -> Option<String> {
 
 /// States a member's part in an election. A refusal says more than a vote, so it comes first.
 fn vote_note(member: &Member<'_>, election: &[&CampaignView]) -> Option<Note> {
-    member.live()?;
+    let state = member.live()?;
     let decisions = || {
         election.iter().filter_map(|campaign| {
             let ballot = campaign.ballots.iter().find(|ballot| ballot.voter == *member.node)?;
@@ -118,6 +118,9 @@ fn vote_note(member: &Member<'_>, election: &[&CampaignView]) -> Option<Note> {
     let refused = |reason: &str| (vec![format!("refused {candidate}:"), reason.into()], Token::Lost);
     Some(match decision {
         VoteDecision::Granted if campaign.is_pre_vote => (vec![format!("would vote for {candidate}")], Token::Quorum),
+        VoteDecision::Granted if state.term == campaign.term && state.vote.is_none() => {
+            (vec!["forgot its vote".into(), format!("for {candidate}")], Token::Lost)
+        }
         VoteDecision::Granted => (vec![format!("voted for {candidate}")], Token::Quorum),
         VoteDecision::AlreadyVoted(other) => {
             let other = if other == member.node { "itself" } else { other.as_str() };

@@ -80,6 +80,8 @@ pub(crate) fn face_of(model: &Model, node: &NodeView) -> Face {
         NodeStatus::NotReady => ("Not ready".into(), String::new()),
         NodeStatus::Leaving => ("Leaving".into(), "handing over its data".into()),
         NodeStatus::Dead if !is_reporting(node) => ("Declared dead".into(), format!("by {by}")),
+        // In a partition, the values of both sides are the point.
+        NodeStatus::Dead if place.is_some() => (role(model, name, replica).0, "declared dead".into()),
         NodeStatus::Dead => ("Declared dead".into(), format!("by {by}, but running")),
         NodeStatus::Suspected if is_paused => ("Suspected".into(), format!("by {by} · paused")),
         NodeStatus::Alive if is_paused => ("Paused".into(), replica),

@@ -367,8 +367,9 @@ impl Host {
         self.run(now, ProcessInput::Node(node::Input::Timer))
     }
 
-    /// Crashes the process. A prefix of the unsynced batches may survive. Returns true if a batch was torn.
-    pub(crate) fn crash(&mut self, now: Time, state: ProcessState) -> bool {
+    /// Crashes the process. A prefix of the unsynced batches may survive, unless `loses_unsynced`. Returns true if a
+    /// batch was torn.
+    pub(crate) fn crash(&mut self, now: Time, state: ProcessState, loses_unsynced: bool) -> bool {
         self.enter(now, state);
         let Some(process) = self.process.take() else { return false };
         let shards = process.shards.into_iter().map(Shard::into_storage);
@@ -376,6 +377,9 @@ impl Host {
         self.disks = core::iter::once(process.node.into_storage()).chain(shards).chain(strong).collect();
         let mut torn = false;
         for disk in &mut self.disks {
+            if loses_unsynced {
+                disk.drop_unsynced();
+            }
             torn |= disk.crash(&mut self.drive.rng);
         }
         torn

@@ -1,5 +1,6 @@
 //! The content of the open key's dialogs.
 
+use web_sys::Element;
 use yew::prelude::*;
 
 use super::dialog::Dialog;
@@ -12,7 +13,7 @@ use crate::dashboard::keys::requests::write::Change;
 use crate::dashboard::keys::state::action::Prompt;
 use crate::dashboard::keys::state::{State, unsaved};
 use crate::dashboard::session::Session;
-use crate::platform::browser::copy;
+use crate::platform::browser::copy_contents;
 
 /// Renders the open dialog.
 pub(crate) fn view(state: &State, session: &Session, on_close: Callback<bool>) -> Html {
@@ -74,17 +75,14 @@ fn commands(state: &State, session: &Session) -> Html {
         .draft()
         .and_then(|draft| curl.write(&draft.value, draft.ttl_s(&draft.base, now_ms()).ok()?, &draft.base.precondition));
     let block = |purpose: &'static str, command: String| {
-        let copied = command.clone();
+        let copy = |event: MouseEvent| {
+            let text = event.target_dyn_into::<Element>().and_then(|button| button.next_element_sibling());
+            text.inspect(|text| _ = copy_contents(text));
+        };
         html! {
             <div class="key-command">
                 <h3>{purpose}</h3>
-                // Browsers offer the clipboard only to pages with TLS, or on localhost.
-                if gloo::utils::window().is_secure_context() {
-                    <button type="button" class="button quiet" aria-label={format!("Copy: {purpose}")}
-                        onclick={move |_: MouseEvent| copy(&copied)}>
-                        {"Copy"}
-                    </button>
-                }
+                <button type="button" class="button quiet" aria-label={format!("Copy: {purpose}")} onclick={copy}>{"Copy"}</button>
                 <pre class="key-preview mono" tabindex="0" role="group" aria-label={purpose}>{command}</pre>
             </div>
         }

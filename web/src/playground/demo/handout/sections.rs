@@ -18,6 +18,12 @@ pub(super) fn essay(demo: &Demo, panels: &[Panel]) -> Html {
                 </figure>
             }
         </div>
+        if !demo.takeaways.is_empty() {
+            <section class="handout-glossary">
+                <h2>{"What to remember"}</h2>
+                for takeaway in &demo.takeaways { <p>{takeaway}</p> }
+            </section>
+        }
         if !demo.terms.is_empty() {
             <section class="handout-glossary">
                 <h2>{"Glossary"}</h2>

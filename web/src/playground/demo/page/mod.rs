@@ -138,9 +138,13 @@ impl DemoPage {
     fn view_step(&self, context: &Context<Self>, demo: &Rc<Demo>, session: &Session, exits: &Exits) -> [Html; 4] {
         let (link, count, presenter) = (context.link(), demo.step_count(), &session.presenter);
         let model = session.shown.model.borrow();
-        let takes_time = !presenter.is_still() || model.focus.step_start < Some(model.playback.now);
-        let fork = presenter.is_forked().then(|| session.playback_buttons());
-        let navigation = parts::navigation(self.step, count, takes_time, fork, &link.callback(Msg::Input));
+        let time = if presenter.is_forked() {
+            session.playback_buttons()
+        } else {
+            let on_drag = link.callback(|position| Msg::Session(SessionMsg::Drag(position)));
+            parts::time_slider(presenter.position().filter(|_| self.step < count), &on_drag)
+        };
+        let navigation = parts::navigation(self.step, count, presenter.is_forked(), time, &link.callback(Msg::Input));
         if self.step == count {
             let sentence = html! { <p class="sentence demo-sentence">{"Go on with the course, or break the same cluster yourself."}</p> };
             return [parts::summary(demo, &context.props().link.source, exits), html! {}, sentence, navigation];

@@ -125,29 +125,30 @@ pub(super) fn sentence(caption: &Caption, open: Option<usize>, on_term: &Callbac
     }
 }
 
-/// Renders the position and the buttons. `step` equals `count` on the summary. A fork has buttons of its own.
-pub(super) fn navigation(
-    step: usize,
-    count: usize,
-    can_replay: bool,
-    fork: Option<Html>,
-    on_input: &Callback<Input>,
-) -> Html {
+/// Renders the slider through the time of a step. `position` is from 0 to 1, or `None` if the step takes no time.
+pub(super) fn time_slider(position: Option<f64>, on_drag: &Callback<f64>) -> Html {
+    let oninput = on_drag.reform(|event: InputEvent| value_of(&event).parse().unwrap_or(1.0));
+    html! {
+        <input class="demo-time" type="range" min="0" max="1" step="0.01" value={position.unwrap_or(1.0).to_string()}
+            disabled={position.is_none()} aria-label="Time in this step" title="Drag through this step, or replay it (r)" {oninput} />
+    }
+}
+
+/// Renders the position, the controls for time, and the buttons. `step` equals `count` on the summary.
+pub(super) fn navigation(step: usize, count: usize, is_forked: bool, time: Html, on_input: &Callback<Input>) -> Html {
     let emits = |input| on_input.reform(move |_: MouseEvent| input);
     html! {
         <nav class="frame-navigation" aria-label="Steps">
             <div class="demo-progress" style={format!("width: {}%", (step + 1).min(count) * 100 / count)}></div>
             <span class="demo-position">{if step < count { format!("{} of {count}", step + 1) } else { "End".into() }}</span>
-            if let Some(buttons) = fork.clone() { {buttons} } else {
-                <button class="button quiet" onclick={emits(Input::Replay)} aria-disabled={(!can_replay || step == count).to_string()} title="Replay this step (r)">{"Replay"}</button>
-            }
-            <button class="button quiet" onclick={emits(Input::Back)} aria-disabled={(step == 0 && fork.is_none()).to_string()}><span aria-hidden="true">{"← "}</span>{"Back"}</button>
+            {time}
+            <button class="button quiet" onclick={emits(Input::Back)} aria-disabled={(step == 0 && !is_forked).to_string()}><span aria-hidden="true">{"← "}</span>{"Back"}</button>
             <button class="button" onclick={emits(Input::Next)} aria-disabled={(step == count).to_string()}>{"Next"}<span aria-hidden="true">{" →"}</span></button>
         </nav>
     }
 }
 
-/// Renders the screen after the last step: the terms once more, and where to go next.
+/// Renders the screen after the last step: what to remember, and where to go next.
 pub(super) fn summary(demo: &Demo, source: &str, exits: &Exits) -> Html {
     let card = |fragment: &str, kind: &str, title: &str| {
         html! { <li>{exits.link("card", fragment, html! { <><span>{kind}</span><b>{title}</b></> })}</li> }
@@ -155,6 +156,12 @@ pub(super) fn summary(demo: &Demo, source: &str, exits: &Exits) -> Html {
     let lessons = demo.lessons.iter().filter_map(|id| lessons::all().find(|lesson| lesson.id == id));
     html! {
         <div class="demo-summary" tabindex="0" role="region" aria-label="Summary">
+            if !demo.takeaways.is_empty() {
+                <section>
+                    <h2>{"What to remember"}</h2>
+                    <ol>for takeaway in &demo.takeaways { <li>{takeaway}</li> }</ol>
+                </section>
+            }
             <section>
                 <h2>{"What next"}</h2>
                 <ul>
@@ -168,16 +175,6 @@ pub(super) fn summary(demo: &Demo, source: &str, exits: &Exits) -> Html {
                     {card(&exits.handout, "Handout", "Read or print this demo")}
                 </ul>
             </section>
-            if !demo.terms.is_empty() {
-                <section>
-                    <h2>{"Terms"}</h2>
-                    <dl>
-                        for (term, definition) in demo.glossary() {
-                            <div><dt>{term}</dt><dd>{definition}</dd></div>
-                        }
-                    </dl>
-                </section>
-            }
         </div>
     }
 }

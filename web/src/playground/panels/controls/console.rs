@@ -99,6 +99,9 @@ impl Component for Console {
             self.error = None;
             self.fill(context.props());
         }
+        // Its checkbox is hidden in such a run.
+        self.is_strong &=
+            context.props().lesson.is_some() || context.props().panel.snapshot.model.borrow().setting.strong;
         if context.props().requester != before.requester {
             self.client = context.props().requester.1.into();
         }
@@ -167,7 +170,8 @@ impl Console {
     fn target(&self, model: &Model) -> Option<NodeId> {
         let chosen =
             self.node.as_ref().and_then(|name| model.view.nodes.iter().find(|node| node.node.as_str() == name));
-        chosen.or_else(|| model.view.nodes.first()).map(|node| node.node.clone())
+        let running = || model.view.nodes.iter().find(|node| model.runs(&node.node));
+        chosen.or_else(running).or_else(|| model.view.nodes.first()).map(|node| node.node.clone())
     }
 
     fn choices(&self, context: &Context<Self>, model: &Model) -> Html {
@@ -184,7 +188,8 @@ impl Console {
                 <select aria-label="Target node" onchange={onnode}>
                     {for model.view.nodes.iter().map(|node| {
                         let name = node.node.to_string();
-                        html! { <option value={name.clone()} selected={target.as_ref() == Some(&node.node)}>{name}</option> }
+                        let label = if model.runs(&node.node) { name.clone() } else { format!("{name} (down)") };
+                        html! { <option value={name} selected={target.as_ref() == Some(&node.node)}>{label}</option> }
                     })}
                 </select>
             </div>

@@ -80,10 +80,7 @@ pub(crate) fn Share(props: &Props) -> Html {
     let shared = chosen.shared(props);
     let copy = {
         let (shared, copied) = (shared.clone(), copied.clone());
-        Callback::from(move |_: MouseEvent| {
-            browser::copy(shared.as_deref().unwrap_or_default());
-            copied.set(shared.clone());
-        })
+        Callback::from(move |event| copied.set(shared.clone().filter(|_| browser::copy_previous(&event))))
     };
     let kind = |kind: Kind, text: &'static str, is_there: bool| {
         let state = chosen.clone();
@@ -107,6 +104,9 @@ pub(crate) fn Share(props: &Props) -> Html {
             }
             if let Some(shared) = shared {
                 <p>{about(chosen.kind)}</p>
+                if chosen.kind != Kind::Moment && course.is_some_and(|course| course.handout.is_local()) {
+                    <p>{"It opens only in a browser that has opened this lesson’s file. For everyone else, put the file beside this page, and open #lesson=FILE.json."}</p>
+                }
                 <div class="share-address">
                     <input id="share-address" readonly={true} value={shared.clone()}
                         aria-label={if chosen.as_frame { "HTML of the frame" } else { "Link" }} />
