@@ -8,5 +8,4 @@ pub(super) mod directory;
 pub(super) mod process_group;
 pub(super) mod progress;
 pub(super) mod tools;
-#[cfg(unix)]
 pub(super) mod workspace;
