@@ -77,7 +77,7 @@ fn cases(cursor: &str) -> Vec<(&'static str, usize, Load)> {
     vec![
         ("get", 32, get("/api/v1/data/redis%2F0%2Flarge0")),
         ("short get", 32, get("/kv/get?key=redis/0/large0")),
-        ("replicas", 200, get("/api/v1/replicas?key=redis/0/large0")),
+        ("replicas", 400, get("/api/v1/replicas?key=redis/0/large0")),
         ("list", 16, get("/api/v1/keys?values=true")),
         ("sorted list", 16, get("/api/v1/keys?values=true&order=key")),
         ("feed", 16, get(&format!("/api/v1/changes?since={cursor}"))),

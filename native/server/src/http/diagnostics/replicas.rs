@@ -8,11 +8,14 @@ use axum::extract::{Request, State};
 use axum::response::Response;
 use futures_util::future::join_all;
 use quorate_api::{DotRange, LocalReplicaResponse, MergedValue, Replica, ReplicasResponse, encoded};
-use quorate_core::causality;
+use quorate_core::causality::{self, SiblingSet};
 use quorate_core::hash::Position;
 use quorate_core::id::{Key, NodeId};
+use quorate_core::limits::CRDT_BYTES_MAX;
 use quorate_core::node::RoutingSnapshot;
+use quorate_core::shard::Shard;
 use quorate_core::time::WallTime;
+use quorate_storage::Store;
 
 use crate::http::App;
 use crate::http::common::error::ApiError;
@@ -20,6 +23,7 @@ use crate::http::common::query::Query;
 use crate::http::common::response;
 use crate::http::middleware::access::check_key;
 use crate::http::middleware::cluster_id::authorization;
+use crate::memory::{Account, READ_COPIES};
 use crate::observability::clocks::Clocks;
 
 /// The path at which a node reports its own replica.
@@ -32,6 +36,7 @@ type Report = Result<LocalReplicaResponse, String>;
 pub(crate) async fn local(State(app): State<Arc<App>>, request: Request) -> Result<Response, ApiError> {
     let key = Query::of(request.uri())?.key("key")?;
     check_key(request.extensions(), &key)?;
+    reserve(1).await?;
     Ok(response::json(&app.local_replica(&key).await?))
 }
 
@@ -44,6 +49,7 @@ pub(crate) async fn gathered(State(app): State<Arc<App>>, request: Request) -> R
     let at = Position::of(&key);
     let preference = routing.rings.reading(at.slice()).ring.preference_list(at);
     let owners: Vec<&NodeId> = routing.rings.owners_by_region(at).flatten().collect();
+    reserve(owners.len()).await?;
     let report = |node| app.replica_report(node, &key, token.as_deref());
     let reports = join_all(owners.iter().copied().map(report).collect::<Vec<_>>()).await;
     let states: Vec<&str> = reports.iter().map(|report| state(report, &reports)).collect();
@@ -89,6 +95,28 @@ fn dot_range(range: causality::DotRange) -> DotRange {
     DotRange { actor: range.actor.to_string(), first: range.after + 1, last: range.upto }
 }
 
+/// Describes a stored set, without the hints.
+fn summary(node: &NodeId, set: &SiblingSet, routing: &RoutingSnapshot) -> LocalReplicaResponse {
+    // As of time zero, so that expired values are included.
+    let resolved = set.clone().resolved(WallTime(0), false);
+    let crdt = resolved.values().into_iter().find_map(|(_, version)| response::merged_value(version.value.value()?));
+    LocalReplicaResponse {
+        node_id: node.to_string(),
+        vector_clock: Clocks::of(set.context(), &routing.issuers).into(),
+        seen: set.context().iter().map(dot_range).collect(),
+        live: set.live().map(|(dot, _)| dot_range(causality::DotRange::of(dot))).collect(),
+        values: resolved.value_count(),
+        crdt_type: crdt.map(|(kind, _)| kind),
+        value: crdt.map(|(_, json)| MergedValue(json.to_owned())),
+        hints: BTreeMap::new(),
+    }
+}
+
+/// Reserves memory for the largest merged value of each of these replicas. Its size is unknown until it has been read.
+async fn reserve(replicas: usize) -> Result<(), ApiError> {
+    Ok(Account::current().spend(replicas * CRDT_BYTES_MAX * READ_COPIES).await?)
+}
+
 impl App {
     pub(crate) async fn routing(&self) -> Result<Arc<RoutingSnapshot>, ApiError> {
         let snapshots = self.runtime.shards(|shard| shard.routing().cloned()).await?;
@@ -99,32 +127,23 @@ impl App {
     async fn local_replica(&self, key: &Key) -> Result<LocalReplicaResponse, ApiError> {
         let routing = self.routing().await?;
         let key = key.clone();
-        let shards =
-            self.runtime.shards(move |shard| (shard.has_slice_of(&key).then(|| shard.peek(&key)), shard.hints()));
+        let node = self.settings.node_id.clone();
+        // Only the summary leaves the shard: any number of these replies may be waiting for their tasks.
+        let look = move |shard: &Shard<Store>| {
+            let stored = shard.has_slice_of(&key).then(|| shard.peek(&key));
+            (stored.map(|set| set.map(|set| summary(&node, &set, &routing))), shard.hints())
+        };
         let mut stored = None;
         let mut hints = BTreeMap::new();
-        for (set, targets) in shards.await? {
-            stored = stored.or(set);
+        for (replica, targets) in self.runtime.shards(look).await? {
+            stored = stored.or(replica);
             for (target, count) in targets {
                 *hints.entry(target.to_string()).or_default() += count;
             }
         }
-        let set = stored.ok_or_else(|| ApiError::internal("no shard holds the key's slice"))?;
-        let set = set.map_err(|error| ApiError::internal(format!("cannot read the replica: {error}")))?;
-        // As of time zero, so that expired values are included.
-        let resolved = set.clone().resolved(WallTime(0), false);
-        let crdt =
-            resolved.values().into_iter().find_map(|(_, version)| response::merged_value(version.value.value()?));
-        Ok(LocalReplicaResponse {
-            node_id: self.settings.node_id.to_string(),
-            vector_clock: Clocks::of(set.context(), &routing.issuers).into(),
-            seen: set.context().iter().map(dot_range).collect(),
-            live: set.live().map(|(dot, _)| dot_range(causality::DotRange::of(dot))).collect(),
-            values: resolved.value_count(),
-            crdt_type: crdt.map(|(kind, _)| kind),
-            value: crdt.map(|(_, json)| MergedValue(json.to_owned())),
-            hints,
-        })
+        let replica = stored.ok_or_else(|| ApiError::internal("no shard holds the key's slice"))?;
+        let replica = replica.map_err(|error| ApiError::internal(format!("cannot read the replica: {error}")))?;
+        Ok(LocalReplicaResponse { hints, ..replica })
     }
 
     async fn replica_report(&self, node: &NodeId, key: &Key, authorization: Option<&str>) -> Report {
