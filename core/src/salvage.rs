@@ -16,14 +16,20 @@ pub const STRONG_ROWS: &[u8] = b"strong/";
 /// The prefix of the Raft log in [`Space::Meta`].
 pub const LOG_ROWS: &[u8] = b"strong/log/";
 /// The prefixes of the indexes over the objects in [`Space::Meta`].
-const INDEX_ROWS: [&[u8]; 3] = [b"shard/deleted/", b"shard/ending/", OUTBOX_ROWS];
+const INDEX_ROWS: [&[u8]; 3] = [DELETED_ROWS, EXPIRY_ROWS, OUTBOX_ROWS];
+/// The prefix of the index of deleted keys, whose objects hold only tombstones. It is followed by the object's storage
+/// key.
+pub const DELETED_ROWS: &[u8] = b"shard/deleted/";
+/// The prefix of the expiry index, which lists keys whose values all expire. It is followed by the slice, the latest
+/// expiry time and the object's storage key, so a slice's rows are sorted by expiry time.
+pub const EXPIRY_ROWS: &[u8] = b"shard/ending/";
 /// The prefix of the keys that other regions may lack, in [`Space::Meta`].
 pub const OUTBOX_ROWS: &[u8] = b"shard/outbox/";
 /// The prefix of the key index in [`Space::Meta`], with the marks of its progress. It can be dropped, but only as a
 /// whole: the shards then rebuild it.
 pub const KEY_INDEX_ROWS: &[u8] = b"shard/keys/";
 /// The prefix of the change log in [`Space::Meta`], with its marks. It is dropped as a whole, which cursors notice.
-pub(crate) const FEED_ROWS: &[u8] = b"shard/feed/";
+pub const FEED_ROWS: &[u8] = b"shard/feed/";
 /// The prefix of the dot leases in [`Space::Meta`].
 const LEASE_ROWS: &[u8] = b"shard/lease/";
 

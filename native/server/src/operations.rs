@@ -1,9 +1,9 @@
 //! A bounded log of recent client operations through this node, which survives restarts. Replication adds no entries.
 //! It is only for diagnosis, so losing its tail in a crash loses no data.
 
-use std::collections::VecDeque;
 use std::io;
-use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Condvar, Mutex, MutexGuard};
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -11,7 +11,7 @@ use quorate_core::change::CrdtType;
 use quorate_core::event::OperationKind;
 use quorate_core::id::{Key, NodeId};
 use quorate_core::value::Value;
-use quorate_storage::Store;
+use quorate_storage::{Store, locked};
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 use sha2::{Digest as _, Sha256};
@@ -23,7 +23,7 @@ use crate::observability::clocks::Clocks;
 const ENTRIES_MAX: usize = 1_000;
 /// Longest value in an entry, in bytes of JSON. Longer values are truncated.
 const VALUE_BYTES_MAX: usize = 256;
-/// The minimum interval between batches written to the store. On a busy node most entries are evicted before that.
+/// The interval between batches written to the store. On a busy node most entries are evicted before that.
 const WRITE_INTERVAL: Duration = Duration::from_secs(5);
 
 /// One client operation, as it is stored.
@@ -72,22 +72,25 @@ pub(crate) struct OperationLog(Arc<Shared>);
 #[derive(Debug)]
 struct Shared {
     node: NodeId,
-    entries: Mutex<Entries>,
-    /// Signalled when an entry is added to a fully written log, and after each write.
+    /// A ring, indexed by the entries' numbers. Each place has its own lock, so event loops do not wait for each other.
+    places: Box<[Mutex<Option<Kept>>]>,
+    /// The number of the first entry that this process has restored or added.
+    first: u64,
+    /// The number of the last entry of the previous process.
+    restored: u64,
+    /// The number of the last entry added. Its place may still be unfilled.
+    last: AtomicU64,
+    progress: Mutex<Progress>,
+    /// Signalled when a flush is requested, and after each write.
     changed: Condvar,
-    /// Signalled when a flush is requested.
-    urgent: Condvar,
 }
 
-#[derive(Debug, Default)]
-struct Entries {
-    kept: VecDeque<Kept>,
-    /// The number of the last entry added.
-    last: u64,
+#[derive(Debug)]
+struct Progress {
     /// The number of the last entry that the store has.
     written: u64,
-    /// True while a flush is waiting.
-    is_urgent: bool,
+    /// The number of the last entry that a flush has asked for.
+    requested: u64,
 }
 
 /// An entry in memory. Fields that only readers need are computed on read.
@@ -130,11 +133,20 @@ impl OperationLog {
         });
         let last = rows.last().map_or(0, |(number, _)| *number);
         let first_row = rows.first().map_or(1, |(number, _)| *number);
-        let kept = rows.iter().filter_map(|(_, row)| serde_json::from_slice(row).ok()).map(Kept::Restored).collect();
-        let entries = Mutex::new(Entries { kept, last, written: last, is_urgent: false });
-        let shared = Arc::new(Shared { node, entries, changed: Condvar::new(), urgent: Condvar::new() });
+        let shared = Arc::new(Shared {
+            node,
+            places: (0..ENTRIES_MAX).map(|_| Mutex::default()).collect(),
+            first: first_row,
+            restored: last,
+            last: AtomicU64::new(last),
+            progress: Mutex::new(Progress { written: last, requested: last }),
+            changed: Condvar::new(),
+        });
+        for entry in rows.iter().filter_map(|(_, row)| serde_json::from_slice(row).ok()) {
+            shared.keep(Kept::Restored(entry));
+        }
         let writer = shared.clone();
-        std::thread::Builder::new().name("operations".into()).spawn(move || writer.write(&store, first_row))?;
+        std::thread::Builder::new().name("operations".into()).spawn(move || writer.write(&store))?;
         Ok(Self(shared))
     }
 
@@ -143,74 +155,94 @@ impl OperationLog {
         let LoggedOperation { kind, key, value, clocks, siblings } = operation;
         let (key, value) = (key.clone(), value.map(ValuePrefix::of));
         let timestamp = epoch::now().as_secs();
-        let mut entries = self.0.entries();
-        let was_written = entries.last == entries.written;
-        entries.last += 1;
-        let noted = Noted { id: entries.last, kind, key, value, clocks, timestamp, siblings };
-        entries.kept.push_back(Kept::Noted(noted));
-        if entries.kept.len() > ENTRIES_MAX {
-            entries.kept.pop_front();
-        }
-        if was_written {
-            self.0.changed.notify_all();
-        }
-        entries.kept.len()
+        let id = self.0.last.fetch_add(1, Ordering::Relaxed) + 1;
+        self.0.keep(Kept::Noted(Noted { id, kind, key, value, clocks, timestamp, siblings }));
+        self.0.len_at(id)
     }
 
     /// Waits until the store has every entry, for at most `timeout`.
     pub(crate) fn flush(&self, timeout: Duration) {
-        let behind = |entries: &mut Entries| entries.written < entries.last;
-        let mut entries = self.0.entries();
-        entries.is_urgent = true;
-        self.0.urgent.notify_all();
+        let last = self.0.last();
+        let mut progress = locked(&self.0.progress);
+        progress.requested = last;
+        self.0.changed.notify_all();
         // Either way there is nothing more to do.
-        if let Ok((mut entries, _)) = self.0.changed.wait_timeout_while(entries, timeout, behind) {
-            entries.is_urgent = false;
-        }
+        drop(self.0.changed.wait_timeout_while(progress, timeout, |progress| progress.written < last));
     }
 
     /// Returns the entries after `since`, in order.
     #[must_use]
     pub(crate) fn since(&self, since: u64) -> Vec<Entry> {
-        let entries = self.0.entries();
-        entries.kept.iter().filter(|kept| kept.id() > since).map(|kept| kept.entry(&self.0.node)).collect()
+        self.0.since(since)
     }
 
     /// Returns the number of entries.
     #[must_use]
     pub(crate) fn len(&self) -> usize {
-        self.0.entries().kept.len()
+        self.0.len_at(self.0.last())
     }
 }
 
 impl Shared {
-    fn entries(&self) -> MutexGuard<'_, Entries> {
-        self.entries.lock().unwrap_or_else(PoisonError::into_inner)
+    fn last(&self) -> u64 {
+        self.last.load(Ordering::Relaxed)
+    }
+
+    /// Returns the number of the oldest entry that is retained while `last` is the newest.
+    fn oldest_at(&self, last: u64) -> u64 {
+        self.first.max((last + 1).saturating_sub(ENTRIES_MAX as u64))
+    }
+
+    fn len_at(&self, last: u64) -> usize {
+        usize::try_from(last + 1 - self.oldest_at(last)).unwrap_or(ENTRIES_MAX)
+    }
+
+    fn place(&self, id: u64) -> MutexGuard<'_, Option<Kept>> {
+        locked(&self.places[usize::try_from(id % ENTRIES_MAX as u64).expect("below the length")])
+    }
+
+    fn keep(&self, kept: Kept) {
+        let mut place = self.place(kept.id());
+        if place.as_ref().is_none_or(|other| other.id() < kept.id()) {
+            *place = Some(kept);
+        }
+    }
+
+    fn since(&self, since: u64) -> Vec<Entry> {
+        let last = self.last();
+        let mut entries = Vec::new();
+        for id in self.oldest_at(last).max(since.saturating_add(1))..=last {
+            match self.place(id).as_ref().filter(|kept| kept.id() >= id) {
+                Some(kept) if kept.id() == id => entries.push(kept.entry(&self.node)),
+                // The entry is about to be filled in. A reader that continued after a later one would miss it.
+                None if id > self.restored => break,
+                // It was evicted just now, or could not be restored.
+                _ => {}
+            }
+        }
+        entries
     }
 
     /// Persists new entries in a loop. Entries that are evicted first are never written.
-    fn write(&self, store: &Store, mut first_row: u64) {
+    fn write(&self, store: &Store) {
+        let mut first_row = self.first;
+        let mut written = self.restored;
         loop {
-            let mut entries = self.entries();
-            while entries.last == entries.written {
-                entries = self.changed.wait(entries).unwrap_or_else(PoisonError::into_inner);
-            }
-            let (last, written) = (entries.last, entries.written);
-            let row = |kept: &Kept| Some((kept.id(), Bytes::from(serde_json::to_vec(&kept.entry(&self.node)).ok()?)));
-            let added = entries.kept.iter().filter(|kept| kept.id() > written).filter_map(row).collect();
-            let first_kept = entries.kept.front().map_or(last, Kept::id);
-            drop(entries);
+            let is_idle = |progress: &mut Progress| progress.requested <= written;
+            drop(self.changed.wait_timeout_while(locked(&self.progress), WRITE_INTERVAL, is_idle));
+            let entries = self.since(written);
+            let Some(last) = entries.last().map(|entry| entry.id) else { continue };
+            let row = |entry: &Entry| Some((entry.id, Bytes::from(serde_json::to_vec(entry).ok()?)));
+            let first_kept = self.oldest_at(last);
             let removed = (first_row..first_kept.min(written + 1)).collect();
-            first_row = first_row.max(first_kept);
-            if let Err(error) = store.log_operations(added, removed) {
+            if let Err(error) = store.log_operations(entries.iter().filter_map(row).collect(), removed) {
                 tracing::warn!("the operation log is no longer persisted: {error}");
                 return;
             }
-            let mut entries = self.entries();
-            entries.written = last;
+            first_row = first_kept;
+            written = last;
+            locked(&self.progress).written = last;
             self.changed.notify_all();
-            // A flush ends this pause early.
-            let _ = self.urgent.wait_timeout_while(entries, WRITE_INTERVAL, |entries| !entries.is_urgent);
         }
     }
 }
@@ -318,6 +350,21 @@ mod tests {
         assert_eq!(ids, [2_499, 2_500, 2_501]);
         second.flush(Duration::from_secs(20));
         assert_eq!(rows(), (1_502..=2_501).collect::<Vec<_>>());
+    }
+
+    #[test]
+    fn a_reader_that_follows_concurrent_writers_misses_no_entry() {
+        let log = log(&Store::in_memory());
+        let mut ids = Vec::new();
+        std::thread::scope(|scope| {
+            for _ in 0..4 {
+                scope.spawn(|| (0..ENTRIES_MAX / 4).for_each(|_| _ = add(&log, "k", None)));
+            }
+            while ids.last() != Some(&1_000) {
+                ids.extend(log.since(ids.last().copied().unwrap_or(0)).iter().map(|entry| entry.id));
+            }
+        });
+        assert_eq!(ids, (1..=1_000).collect::<Vec<_>>());
     }
 
     #[test]

@@ -7,7 +7,7 @@ use bytes::Bytes;
 use quorate_core::storage::StorageError;
 use rustix::io::Errno;
 
-use super::rows::Rows;
+use super::rows::SortedRows;
 use super::table::{Table, Tail};
 
 /// The terms of a row count. Summing them may take as long as reading the rows.
@@ -44,7 +44,7 @@ pub(super) trait Engine: Send + Sync {
     /// recovery merges them again.
     ///
     /// After an error, either the engine's content is unknown or it accepts no more changes.
-    fn merge(&self, changes: &Rows) -> Result<(), StorageError>;
+    fn merge(&self, changes: &SortedRows) -> Result<(), StorageError>;
 
     /// Prepares a count of a table's rows as of this call, even if the count runs later.
     fn count(&self, table: Table) -> Result<Count, StorageError>;

@@ -3,7 +3,7 @@
 //! decides when a write must be durable.
 
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use std::thread::{self, JoinHandle};
 
 use bytes::Bytes;
@@ -14,13 +14,13 @@ use super::bits::wide;
 use super::change::Change;
 use super::compression::decompress;
 use super::engine::{Engine, Keys};
-use super::gaps::Gaps;
 use super::journal::{Journal, PreviousGeneration, Record, Unsynced};
 use super::locked;
-use super::row_cache::RowCache;
-use super::rows::{self, PageBuilder, Part, Rows};
-use super::source::{Direct, Row, Source, TableVersion};
+use super::rows::{PageBuilder, Part, Rows, SortedRows};
+use super::source::{Direct, Row, Source};
+use super::stripe::{STRIPES, next_stripe};
 use super::table::{Table, Tail, Write};
+use super::unflushed::Unflushed;
 use super::values::{Folder, MEDIUM_BYTES, Pointer, Values};
 use super::volume::Volume;
 use crate::blocking::blocking;
@@ -31,6 +31,9 @@ const RECORD_BYTES_MAX: usize = 1_024 * 1_024;
 /// the writers of a replica that a quorum can do without.
 pub(super) const BACKLOG_BYTES_MAX: usize = 64 * 1_024 * 1_024;
 
+/// The capacity up to which the buffer of a stripe is reused.
+const KEPT_BUFFER_BYTES: usize = 32 * 1_024;
+
 /// The maximum number of attempts to read a large row that is being moved concurrently.
 const ATTEMPTS_MAX: u32 = 100;
 
@@ -40,8 +43,10 @@ const MERGE_PANICKED: &str = "the merge thread has panicked";
 /// An engine, its journal, and the rows that are not merged yet.
 pub(super) struct Journaled<F: Folder> {
     pub(super) engine: Arc<dyn Engine>,
-    unflushed: Arc<Mutex<Unflushed>>,
-    /// Lock this before `ahead` if both are needed.
+    unflushed: Arc<Unflushed>,
+    /// The first write error. After it the state of the disk is unknown, so no later write may be acknowledged.
+    failure: Arc<OnceLock<StorageError>>,
+    /// Lock this before a stripe of `unflushed` if both are needed.
     journal: Mutex<JournalWriter<F::File>>,
     /// See [`Self::defer_flushes`].
     defers_flushes: AtomicBool,
@@ -61,8 +66,6 @@ struct Sizes {
     reusable: AtomicU64,
     /// The bytes of the journal's records that the engine does not have yet.
     unmerged: AtomicU64,
-    /// The bytes of the pending record.
-    pending: AtomicU64,
 }
 
 impl Sizes {
@@ -70,62 +73,6 @@ impl Sizes {
         self.engine.store(engine.disk_bytes(), Ordering::Relaxed);
         self.spare.store(engine.spare_bytes(), Ordering::Relaxed);
         self.reusable.store(engine.reusable_bytes(), Ordering::Relaxed);
-    }
-}
-
-/// The rows that the engine may not have yet.
-#[derive(Default)]
-struct Unflushed {
-    rows: Rows,
-    /// The rows that are being merged into the engine.
-    merging: Arc<Rows>,
-    /// The number of merges finished.
-    merge_count: u64,
-    cache: RowCache,
-    /// For each table, ranges with many removals in memory, and no row here or in the engine.
-    gaps: [Gaps; Table::ALL.len()],
-    /// The writes that are not in the journal yet.
-    record: Record,
-    /// The first write error. After it the state of the disk is unknown, so no later write may be acknowledged.
-    failure: Option<StorageError>,
-}
-
-impl Unflushed {
-    /// Looks up the row or removal of a key in memory. Returns `None` if the engine must be read.
-    fn find(&mut self, table: Table, key: &[u8]) -> Option<Option<Bytes>> {
-        if let Some(change) = self.cache.get(table, key) {
-            return Some(change.to_row());
-        }
-        let change = self.rows.find(table, key).or_else(|| self.merging.find(table, key))?;
-        self.cache.keep(table, change);
-        Some(change.to_row())
-    }
-
-    fn unmerged(&self, table: Table, key: &[u8]) -> Option<&Change> {
-        self.rows.find(table, key).or_else(|| self.merging.find(table, key))
-    }
-
-    fn changes<'a>(&'a self, table: Table, from: &'a [u8], to: Option<&'a [u8]>) -> impl Iterator<Item = &'a Change> {
-        rows::changes([&self.rows, &self.merging], table, from, to)
-    }
-
-    /// Records a range in which a scan of this version has found no row.
-    fn note_gap(&mut self, TableVersion { table, merges }: TableVersion, from: &[u8], to: &Bytes) {
-        // The scan ran without the lock. What was written meanwhile is still in memory, unless a merge has ended.
-        let sees_all_writes = merges == self.merge_count;
-        if sees_all_writes && self.changes(table, from, Some(to)).all(|change| change.row().is_none()) {
-            self.gaps[table.number()].add(Bytes::copy_from_slice(from), to.clone());
-        }
-    }
-
-    fn add(&mut self, write: Write) {
-        if write.row.is_some() {
-            self.gaps[write.table.number()].split_at(&write.key);
-        }
-        self.record.add(|bytes| postcard::to_extend(&write, bytes).expect("rows can be written"));
-        let change = Change::new(&write.key, write.row.as_deref());
-        self.cache.write(write.table, &change);
-        self.rows.set(write.table, change);
     }
 }
 
@@ -139,7 +86,10 @@ enum Rotation {
 /// The journal, and the merge that must finish before the next rotation.
 struct JournalWriter<M> {
     journal: Journal<M>,
-    /// The record being written; otherwise empty. It is swapped with the pending one, so both keep their allocations.
+    /// The writes for the next record; otherwise empty. They are swapped with the stripes' buffers, so both keep their
+    /// allocations.
+    taken: [Vec<u8>; STRIPES],
+    /// The record being written; otherwise empty.
     record: Record,
     merging: Option<JoinHandle<()>>,
     /// The size of the current generation's records.
@@ -164,15 +114,23 @@ impl<F: Folder> Journaled<F> {
                     rows.set(table, Change::new(&key, row.as_deref()));
                 }
             }
-            engine.merge(&rows)
+            engine.merge(&rows.sorted())
         })?;
         let sizes = Arc::<Sizes>::default();
         sizes.measure(&*engine);
         sizes.journal.store(wide(journal.bytes()), Ordering::Relaxed);
-        let journal =
-            Mutex::new(JournalWriter { journal, record: Record::default(), merging: None, generation_bytes: 0 });
-        let unflushed = Arc::new(Mutex::new(Unflushed { cache: RowCache::new(cache), ..Unflushed::default() }));
-        Ok(Self { engine, unflushed, journal, defers_flushes: false.into(), sizes, values: Arc::new(values), volume })
+        let taken = [const { Vec::new() }; STRIPES];
+        let writer = JournalWriter { journal, taken, record: Record::default(), merging: None, generation_bytes: 0 };
+        Ok(Self {
+            engine,
+            unflushed: Arc::new(Unflushed::new(cache)),
+            failure: Arc::default(),
+            journal: Mutex::new(writer),
+            defers_flushes: false.into(),
+            sizes,
+            values: Arc::new(values),
+            volume,
+        })
     }
 
     /// Reads the row under a key, as of the last batch.
@@ -200,9 +158,10 @@ impl<F: Folder> Journaled<F> {
         let read = self.values.get(pointer);
         match &read {
             Ok(Some(row)) if MEDIUM_BYTES.contains(&row.len()) => {
-                let (change, cache) = (Change::new(key, Some(row)), &mut locked(&self.unflushed).cache);
-                if cache.get(table, key).and_then(Change::row) == Some(&pointer.to_row()) {
-                    cache.write(table, &change);
+                let change = Change::new(key, Some(row));
+                let stripe = self.unflushed.lock(table, key);
+                if stripe.cache().get(table, key).is_some_and(|cached| cached.row() == Some(&pointer.to_row())) {
+                    stripe.cache().write(table, &change);
                 }
             }
             Err(StorageError::Corrupt(_)) => {
@@ -218,19 +177,18 @@ impl<F: Folder> Journaled<F> {
 
     /// Reads a row as stored: for a large row, its pointer into the value log.
     fn read(&self, source: &impl Source, table: Table, key: &[u8]) -> Result<Option<Bytes>, StorageError> {
-        let (found, merges) = {
-            let mut unflushed = locked(&self.unflushed);
-            (unflushed.find(table, key), unflushed.merge_count)
-        };
-        if let Some(row) = found {
+        let stripe = self.unflushed.lock(table, key);
+        if let Some(row) = stripe.find(table, key) {
             return Ok(row);
         }
-        let row = source.row(TableVersion { table, merges }, key, || self.engine.get(table, key))?;
+        let version = stripe.version(table);
+        drop(stripe);
+        let row = source.row(version, key, || self.engine.get(table, key))?;
         if let Some(row) = &row {
-            let mut unflushed = locked(&self.unflushed);
+            let stripe = self.unflushed.lock(table, key);
             // A write may have replaced the row meanwhile.
-            if unflushed.merge_count == merges && unflushed.find(table, key).is_none() {
-                unflushed.cache.keep(table, &Change::new(key, Some(row)));
+            if stripe.version(table) == version && stripe.find(table, key).is_none() {
+                stripe.cache().keep(table, &Change::new(key, Some(row)));
             }
         }
         Ok(row)
@@ -277,10 +235,16 @@ impl<F: Folder> Journaled<F> {
         if tail.to <= tail.from {
             return Ok(Vec::new());
         }
-        let unflushed = locked(&self.unflushed);
-        let mut keys: Vec<_> = unflushed.rows.last_keys(tail).chain(unflushed.merging.last_keys(tail)).collect();
-        let merges = unflushed.merge_count;
-        drop(unflushed);
+        let mut keys = Vec::new();
+        let mut merges = 0;
+        let mut next = Some(tail.from.clone());
+        while let Some(from) = next {
+            let stripe = self.unflushed.lock(tail.table, &from);
+            keys.extend(stripe.last_keys(tail));
+            // The latest version of the engine has all that has left the memory of any of these stripes.
+            merges = stripe.version(tail.table).merges;
+            next = next_stripe(tail.table, &from, Some(&tail.to));
+        }
         keys.extend(source.tail(merges, tail, || self.engine.last_keys(tail))?);
         keys.sort_unstable_by(|a, b| b.cmp(a));
         keys.dedup();
@@ -290,7 +254,7 @@ impl<F: Folder> Journaled<F> {
 
     /// Returns the pointer under a key that was written recently.
     pub(super) fn unmerged_pointer(&self, table: Table, key: &[u8]) -> Option<Pointer> {
-        self.values.pointer(table, locked(&self.unflushed).unmerged(table, key)?.row()?)
+        self.values.pointer(table, self.unflushed.lock(table, key).unmerged(table, key)?.row()?)
     }
 
     fn page(
@@ -306,15 +270,20 @@ impl<F: Folder> Journaled<F> {
         // The start of the next part, unless that is `from`.
         let mut resumed: Option<Bytes> = None;
         loop {
-            let unflushed = locked(&self.unflushed);
-            resumed = unflushed.gaps[table.number()].end_of(resumed.as_deref().unwrap_or(from)).or(resumed);
             let from = resumed.as_deref().unwrap_or(from);
             if to.is_some_and(|to| to <= from) {
                 return Ok(builder.page);
             }
-            let part = Part::of(unflushed.changes(table, from, to), limit);
-            let version = TableVersion { table, merges: unflushed.merge_count };
-            drop(unflushed);
+            let stripe_end = next_stripe(table, from, to);
+            let to = stripe_end.as_deref().or(to);
+            let stripe = self.unflushed.lock(table, from);
+            if let Some(end) = stripe.gap_end(table, from) {
+                resumed = Some(end);
+                continue;
+            }
+            let part = Part::of(stripe.changes(table, from, to), stripe_end.clone(), limit);
+            let version = stripe.version(table);
+            drop(stripe);
             self.volume.meters.scanned_tombstones.inc_by(wide(part.removals()));
             let end = part.end.clone();
             let stored = source.range(version, from, to, || self.engine.range(table, from, to))?;
@@ -323,8 +292,9 @@ impl<F: Folder> Journaled<F> {
             if builder.page.more {
                 return Ok(builder.page);
             }
+            // A gap lies within its stripe, because only writes to that stripe split it.
             if !has_row {
-                locked(&self.unflushed).note_gap(version, from, &end);
+                self.unflushed.lock(table, from).note_gap(version, from, &end);
             }
             resumed = Some(end);
         }
@@ -339,19 +309,15 @@ impl<F: Folder> Journaled<F> {
     pub(super) fn write(&self, mut batch: Vec<Write>) -> Result<(), StorageError> {
         let defers = self.defers_flushes.load(Ordering::Relaxed);
         let is_data = |write: &Write| matches!(write.table, Table::Objects | Table::Hints) && write.row.is_some();
-        if defers && self.sizes.pending.load(Ordering::Relaxed) > wide(BACKLOG_BYTES_MAX) && batch.iter().any(is_data) {
+        if defers && self.unflushed.pending_bytes() > BACKLOG_BYTES_MAX && batch.iter().any(is_data) {
             return Err(StorageError::Io("the disk cannot keep up with the writes".into()));
         }
         let unreferenced = self.values.separate_large_rows(&mut batch).inspect_err(|_| self.check_values())?;
-        let mut unflushed = locked(&self.unflushed);
-        if let Some(error) = &unflushed.failure {
-            return Err(error.clone());
-        }
-        batch.into_iter().for_each(|write| unflushed.add(write));
-        let pending = unflushed.record.len();
-        self.sizes.pending.store(wide(pending), Ordering::Relaxed);
+        self.check_failure()?;
+        self.unflushed.add(&batch);
         // A flush may wait for a merge, which may wait behind a sweep that waits for this guard.
-        drop((unflushed, unreferenced));
+        drop(unreferenced);
+        let pending = self.unflushed.pending_bytes();
         match pending {
             ..=RECORD_BYTES_MAX => Ok(()),
             _ if defers && pending <= 2 * BACKLOG_BYTES_MAX => self.try_flush().map(drop),
@@ -361,7 +327,7 @@ impl<F: Folder> Journaled<F> {
     }
 
     pub(super) fn has_backlog(&self) -> bool {
-        self.sizes.pending.load(Ordering::Relaxed) > wide(BACKLOG_BYTES_MAX / 4)
+        self.unflushed.pending_bytes() > BACKLOG_BYTES_MAX / 4
     }
 
     /// Keeps [`Self::write`] from waiting for fsyncs. From now on, another thread must flush after each batch.
@@ -379,20 +345,18 @@ impl<F: Folder> Journaled<F> {
     ) -> Result<(), StorageError> {
         loop {
             // Every reader needs the lock, so the engine is read without it.
-            let merged = locked(&self.unflushed).merge_count;
+            let version = self.unflushed.lock(table, key).version(table);
             let stored = self.engine.get(table, key);
-            let mut unflushed = locked(&self.unflushed);
-            if let Some(error) = &unflushed.failure {
-                return Err(error.clone());
-            }
+            self.check_failure()?;
+            let mut stripe = self.unflushed.lock(table, key);
             // Not from the cache, which may hold a medium row in place of its pointer.
-            let found = match unflushed.unmerged(table, key) {
+            let found = match stripe.unmerged(table, key) {
                 Some(change) => change.to_row(),
-                None if unflushed.merge_count == merged => stored?,
+                None if stripe.version(table) == version => stored?,
                 None => continue,
             };
             if found.as_deref() == Some(old) {
-                unflushed.add(Write { table, key: key.clone(), row: Some(new) });
+                stripe.add(&Write { table, key: key.clone(), row: Some(new) });
             }
             return Ok(());
         }
@@ -413,13 +377,14 @@ impl<F: Folder> Journaled<F> {
     /// Like [`Self::flush`], but does nothing and returns false if that could wait for an fsync.
     pub(super) fn try_flush(&self) -> Result<bool, StorageError> {
         let Ok(mut writer) = self.journal.try_lock() else { return Ok(false) };
-        let mut unflushed = locked(&self.unflushed);
-        // While `unflushed` is locked, the record gains no pointer to a large row.
-        if unflushed.failure.is_some() || writer.journal.is_full() || self.values.needs_sync() {
+        let mut stripes = self.unflushed.lock_all();
+        // While the stripes are locked, their writes gain no pointer to a large row.
+        if self.failure.get().is_some() || writer.journal.is_full() || self.values.needs_sync() {
             return Ok(false);
         }
-        self.take_pending(&mut unflushed, &mut writer);
-        drop(unflushed);
+        stripes.take_pending(&mut writer.taken);
+        drop(stripes);
+        self.fill_record(&mut writer);
         blocking(|| self.append(&mut writer)).inspect_err(|error| self.fail(error)).map(|()| true)
     }
 
@@ -432,8 +397,12 @@ impl<F: Folder> Journaled<F> {
 
     /// Records a failure: no later write is accepted.
     fn fail(&self, error: &StorageError) {
-        locked(&self.unflushed).failure.get_or_insert_with(|| error.clone());
+        self.failure.get_or_init(|| error.clone());
         self.volume.fail(error);
+    }
+
+    fn check_failure(&self) -> Result<(), StorageError> {
+        self.failure.get().cloned().map_or(Ok(()), Err)
     }
 
     /// Writes the pending record to the journal. If the file is full, starts a merge, provided there is free space for
@@ -477,7 +446,7 @@ impl<F: Folder> Journaled<F> {
         // Keep the journal locked until the merge finishes: the next rotation relies on the engine having these rows.
         match writer.merging.take().map(JoinHandle::join) {
             Some(Err(_)) => Err(StorageError::Io(MERGE_PANICKED.into())),
-            _ => locked(&self.unflushed).failure.clone().map_or(Ok(()), Err),
+            _ => self.check_failure(),
         }
     }
 
@@ -491,17 +460,12 @@ impl<F: Folder> Journaled<F> {
         if rotate && let Some(merging) = writer.merging.take() {
             merging.join().map_err(|_| StorageError::Io(MERGE_PANICKED.into()))?;
         }
-        let merging = {
-            let mut unflushed = locked(&self.unflushed);
-            if let Some(error) = &unflushed.failure {
-                return Err(error.clone());
-            }
-            if rotate {
-                unflushed.merging = Arc::new(std::mem::take(&mut unflushed.rows));
-            }
-            self.take_pending(&mut unflushed, writer);
-            rotate.then(|| Arc::clone(&unflushed.merging))
-        };
+        self.check_failure()?;
+        let mut stripes = self.unflushed.lock_all();
+        let merging = rotate.then(|| stripes.begin_merge());
+        stripes.take_pending(&mut writer.taken);
+        drop(stripes);
+        self.fill_record(writer);
         if writer.record.len() > 0 {
             // Large rows must be durable before a record points to them.
             self.values.sync()?;
@@ -523,14 +487,18 @@ impl<F: Folder> Journaled<F> {
         Ok(writer.journal.unsynced())
     }
 
-    fn take_pending(&self, unflushed: &mut Unflushed, writer: &mut JournalWriter<F::File>) {
-        std::mem::swap(&mut unflushed.record, &mut writer.record);
+    /// Moves the writes that were taken from the stripes into the record.
+    fn fill_record(&self, writer: &mut JournalWriter<F::File>) {
+        for buffer in writer.taken.iter_mut().filter(|buffer| !buffer.is_empty()) {
+            writer.record.add(buffer);
+            buffer.clear();
+            buffer.shrink_to(KEPT_BUFFER_BYTES);
+        }
         writer.generation_bytes += wide(writer.record.len());
         self.sizes.unmerged.fetch_add(wide(writer.record.len()), Ordering::Relaxed);
-        self.sizes.pending.store(0, Ordering::Relaxed);
     }
 
-    /// Appends the record of [`Self::take_pending`], unless it is empty.
+    /// Appends the record of [`Self::fill_record`], unless it is empty.
     fn append(&self, writer: &mut JournalWriter<F::File>) -> Result<(), StorageError> {
         if writer.record.len() > 0 {
             writer.journal.append(&mut writer.record)?;
@@ -543,30 +511,30 @@ impl<F: Folder> Journaled<F> {
     /// Merges the rows of a generation into the engine, on a separate thread.
     fn merge(
         &self,
-        rows: Arc<Rows>,
+        frozen: Vec<Arc<Rows>>,
         previous: PreviousGeneration<F::File>,
         generation_bytes: u64,
     ) -> Result<JoinHandle<()>, StorageError> {
         let (engine, unflushed, sizes) =
             (Arc::clone(&self.engine), Arc::clone(&self.unflushed), Arc::clone(&self.sizes));
         let (volume, values) = (Arc::clone(&self.volume), Arc::clone(&self.values));
+        let failure = Arc::clone(&self.failure);
         let merge = move || {
-            // Its guard must outlive `ahead.merging`, which hides the new pointers from a sweep.
-            let separated = values.separate_medium_rows(&rows);
+            let mut rows = SortedRows::of_disjoint(&frozen);
+            // Its guard must outlive the frozen rows of the stripes, which hide the new pointers from a sweep.
+            let separated = values.separate_medium_rows(&mut rows);
             let merged = (separated.as_ref().map_err(Clone::clone))
-                .and_then(|separated| engine.merge(separated.as_ref().map_or(&rows, |(rows, _)| rows)))
+                .and_then(|_| engine.merge(&rows))
                 .and_then(|()| previous.release())
                 .inspect_err(|error| volume.fail(error));
             sizes.measure(&*engine);
             sizes.unmerged.fetch_sub(generation_bytes, Ordering::Relaxed);
-            let mut unflushed = locked(&unflushed);
             match merged {
-                Ok(()) => (unflushed.merging, unflushed.merge_count) = (Arc::default(), unflushed.merge_count + 1),
-                Err(error) => unflushed.failure = Some(error),
+                Ok(()) => unflushed.lock_all().end_merge(),
+                Err(error) => _ = failure.set(error),
             }
-            drop(unflushed);
-            // Freeing many rows takes a while, so the lock is released first.
-            drop((separated, rows));
+            // Freeing many rows takes a while, so the locks are released first.
+            drop((separated, rows, frozen));
         };
         thread::Builder::new().name("merge".into()).spawn(merge).map_err(|error| StorageError::Io(error.to_string()))
     }
@@ -580,7 +548,7 @@ impl<F: Folder> Journaled<F> {
     /// Returns the space that the engine will need for the unmerged rows. A B-tree may take twice their size, and an
     /// LSM tree needs their size again for compaction.
     pub(super) fn merge_bytes(&self) -> u64 {
-        2 * (self.sizes.unmerged.load(Ordering::Relaxed) + self.sizes.pending.load(Ordering::Relaxed))
+        2 * (self.sizes.unmerged.load(Ordering::Relaxed) + wide(self.unflushed.pending_bytes()))
     }
 
     /// Returns the space that must stay free for the engine.

@@ -30,11 +30,13 @@ mod salvage;
 mod schedule;
 mod settings;
 mod source;
+mod stripe;
 #[cfg(feature = "planted")]
 mod stuck;
 mod sweep;
 mod table;
 mod target;
+mod unflushed;
 mod values;
 mod volume;
 

@@ -84,10 +84,6 @@ impl Changes {
         }
     }
 
-    pub(super) const fn len(&self) -> usize {
-        self.len
-    }
-
     /// Returns all changes, in order.
     pub(super) fn to_vec(&self) -> Vec<&Change> {
         let mut all = Vec::with_capacity(self.len);
@@ -241,7 +237,7 @@ mod tests {
                 changes.set(change.clone());
                 expected.insert(key, change);
             }
-            prop_assert_eq!(changes.len(), expected.len());
+            prop_assert_eq!(changes.len, expected.len());
             prop_assert!(changes.to_vec().into_iter().eq(expected.values()));
             for (from, to) in ends {
                 prop_assert_eq!(changes.get(&from), expected.get(&from));

@@ -2,11 +2,13 @@
 //! value log, and compacts the engine if that is worthwhile. `schedule` decides when.
 
 use std::io;
-use std::sync::{Arc, Mutex, Weak};
+use std::sync::{Arc, Mutex, MutexGuard, Weak};
 use std::thread::{self, Thread};
 use std::time::{Duration, Instant};
 
 use quorate_core::storage::StorageError;
+
+use crossbeam_queue::SegQueue;
 
 use super::directory::DataDirectory;
 use super::journaled::Journaled;
@@ -26,6 +28,8 @@ const SWEEP_BYTES: u64 = 80 * 1_024 * 1_024;
 /// The handle of the reclamation thread. Dropping it stops the thread after the current run.
 pub(super) struct Reclaimer {
     schedule: Arc<Mutex<Schedule>>,
+    /// The batches that found the schedule in use. No shard waits for it; its next user records them.
+    unrecorded: SegQueue<Usage>,
     /// Declared last, so that the thread finds the schedule gone when it wakes.
     thread: UnparkOnDrop,
 }
@@ -44,18 +48,26 @@ impl Reclaimer {
         let schedule = Arc::new(Mutex::new(Schedule::new(Instant::now(), current_headroom(store))));
         let (shared, store, directory) = (Arc::downgrade(&schedule), Arc::downgrade(store), Arc::downgrade(directory));
         let thread = thread::Builder::new().name("reclaim".into()).spawn(move || serve(&shared, &store, &directory))?;
-        Ok(Self { schedule, thread: UnparkOnDrop(thread.thread().clone()) })
+        Ok(Self { schedule, unrecorded: SegQueue::new(), thread: UnparkOnDrop(thread.thread().clone()) })
     }
 
     /// Returns whether there is space above the reserve, given the free bytes on the file system.
     pub(super) fn has_headroom(&self, store: &Journaled<Directory>, free: u64) -> bool {
-        self.update(|schedule| measure(schedule, store, free)) > 0
+        let schedule = match self.schedule.try_lock() {
+            Ok(schedule) => schedule,
+            // The schedule never counts less.
+            Err(_) if headroom(store, free) > 0 => return true,
+            Err(_) => locked(&self.schedule),
+        };
+        self.update(schedule, |schedule| measure(schedule, store, free)) > 0
     }
 
     /// Records a batch.
     pub(super) fn wrote(&self, usage: Usage) {
-        let now = Instant::now();
-        self.update(|schedule| schedule.wrote(now, usage));
+        match self.schedule.try_lock() {
+            Ok(schedule) => self.update(schedule, |schedule| schedule.wrote(Instant::now(), usage)),
+            Err(_) => self.unrecorded.push(usage),
+        }
     }
 
     #[cfg(test)]
@@ -65,14 +77,17 @@ impl Reclaimer {
 
     /// Returns how long a writer's acknowledgements must be delayed.
     pub(super) fn delay(&self, writer: Writer) -> Duration {
-        locked(&self.schedule).delayed_until(writer).saturating_duration_since(Instant::now())
+        let until = self.update(locked(&self.schedule), |schedule| schedule.delayed_until(writer));
+        until.saturating_duration_since(Instant::now())
     }
 
     /// Changes the schedule, and wakes the thread if that moves the next run.
-    fn update<T>(&self, change: impl FnOnce(&mut Schedule) -> T) -> T {
-        let schedule = &mut *locked(&self.schedule);
+    fn update<T>(&self, mut schedule: MutexGuard<'_, Schedule>, change: impl FnOnce(&mut Schedule) -> T) -> T {
         let pause = schedule.pause();
-        let result = change(schedule);
+        while let Some(usage) = self.unrecorded.pop() {
+            schedule.wrote(Instant::now(), usage);
+        }
+        let result = change(&mut schedule);
         if schedule.pause() != pause {
             self.thread.0.unpark();
         }

@@ -4,7 +4,7 @@
 use std::hash::{BuildHasher as _, RandomState};
 
 use quick_cache::Weighter;
-use quick_cache::unsync::{Cache, DefaultLifecycle};
+use quick_cache::sync::{Cache, DefaultLifecycle};
 use rustc_hash::FxBuildHasher;
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
@@ -21,7 +21,7 @@ const USUAL_ROW_BYTES: usize = 512;
 const TABLES: [Table; 2] = [Table::Objects, Table::Strong];
 
 /// A bounded cache of rows, indexed by key hash. The least recently read rows are evicted first. If two keys have the
-/// same hash, only one is cached.
+/// same hash, only one is cached. Its locks are divided by hash, and readers share them.
 pub(super) struct RowCache {
     rows: Cache<u64, Change, Weight, FxBuildHasher>,
     /// A random seed, so that clients cannot choose keys with colliding hashes.
@@ -37,6 +37,7 @@ impl Weighter<u64, Change> for Weight {
     }
 }
 
+#[cfg(test)]
 impl Default for RowCache {
     fn default() -> Self {
         Self::new(CacheSize::MIN)
@@ -55,12 +56,12 @@ impl RowCache {
         TABLES.contains(&table).then(|| xxh3_64_with_seed(key, self.seed) ^ wide(table.number()))
     }
 
-    pub(super) fn get(&self, table: Table, key: &[u8]) -> Option<&Change> {
+    pub(super) fn get(&self, table: Table, key: &[u8]) -> Option<Change> {
         self.rows.get(&self.hash(table, key)?).filter(|change| change.key() == key)
     }
 
     /// Caches a row that was read, unless it is a removal.
-    pub(super) fn keep(&mut self, table: Table, change: &Change) {
+    pub(super) fn keep(&self, table: Table, change: &Change) {
         if let Some(hash) = self.hash(table, change.key()).filter(|_| change.row().is_some()) {
             self.rows.insert(hash, change.clone());
         }
@@ -68,7 +69,7 @@ impl RowCache {
 
     /// Applies a write to a row if it is cached. A removal evicts it: expired and deleted keys were read often, and
     /// would otherwise displace live rows.
-    pub(super) fn write(&mut self, table: Table, change: &Change) {
+    pub(super) fn write(&self, table: Table, change: &Change) {
         let Some(hash) = self.hash(table, change.key()) else { return };
         if change.row().is_some() {
             // An error only means that the row is not cached.
@@ -85,21 +86,21 @@ mod tests {
 
     #[test]
     fn a_cached_row_reflects_the_last_write() {
-        let (table, key, mut recent) = (Table::Strong, b"key", RowCache::default());
+        let (table, key, recent) = (Table::Strong, b"key", RowCache::default());
         let change = |row: Option<&str>| Change::new(key, row.map(str::as_bytes));
         recent.write(table, &change(Some("not read yet")));
         assert_eq!(recent.get(table, key), None);
         recent.keep(table, &change(Some("first")));
         for row in [Some("second"), Some(""), Some("third")] {
             recent.write(table, &change(row));
-            assert_eq!(recent.get(table, key), Some(&change(row)));
+            assert_eq!(recent.get(table, key), Some(change(row)));
         }
         assert_eq!(recent.get(Table::Objects, key), None);
     }
 
     #[test]
     fn removed_rows_take_no_space() {
-        let mut recent = RowCache::default();
+        let recent = RowCache::default();
         recent.keep(Table::Objects, &Change::new(b"read, then removed", Some(b"row")));
         recent.write(Table::Objects, &Change::new(b"read, then removed", None));
         recent.keep(Table::Objects, &Change::new(b"removed, then read", None));
@@ -108,7 +109,7 @@ mod tests {
 
     #[test]
     fn an_oversized_row_evicts_its_older_version() {
-        let mut recent = RowCache::default();
+        let recent = RowCache::default();
         recent.keep(Table::Objects, &Change::new(b"key", Some(b"small")));
         recent.write(Table::Objects, &Change::new(b"key", Some(&vec![7; 16 * 1_024 * 1_024])));
         assert!(recent.get(Table::Objects, b"key").is_none());
@@ -117,7 +118,7 @@ mod tests {
     #[test]
     fn memory_stays_bounded_when_rows_grow() {
         for first_bytes in [10_000, 1] {
-            let mut recent = RowCache::default();
+            let recent = RowCache::default();
             let keys = || (0..2_000_u32).map(u32::to_be_bytes);
             keys().for_each(|key| recent.keep(Table::Objects, &Change::new(&key, Some(&vec![7; first_bytes]))));
             keys().for_each(|key| recent.write(Table::Objects, &Change::new(&key, Some(&[8; 10_000]))));

@@ -2,6 +2,7 @@
 //! overlay with the engine's rows.
 
 use std::cmp::Ordering;
+use std::ops::Deref;
 
 use bytes::Bytes;
 use quorate_core::storage::{Page, PageLimit, StorageError};
@@ -28,26 +29,42 @@ impl Rows {
         self.tables[table.number()].get(key)
     }
 
-    /// Returns the changes of a table, in order.
-    pub(super) fn of(&self, table: Table) -> impl Iterator<Item = (&[u8], Option<&[u8]>)> {
-        self.tables[table.number()].to_vec().into_iter().map(|change| (change.key(), change.row()))
-    }
-
     /// Returns the last keys of a range that were set or removed.
     pub(super) fn last_keys<'a>(&'a self, tail: &'a Tail) -> impl Iterator<Item = Bytes> {
         let changes = self.tables[tail.table.number()].range(&tail.from, Some(&tail.to));
         changes.rev().take(tail.count).map(|change| Bytes::copy_from_slice(change.key()))
     }
 
-    /// Returns the changes of all tables.
-    pub(super) fn iter(&self) -> impl Iterator<Item = (Table, &Change)> {
-        let of = |table: Table| self.tables[table.number()].to_vec().into_iter().map(move |change| (table, change));
-        Table::ALL.into_iter().flat_map(of)
+    pub(super) fn sorted(&self) -> SortedRows {
+        SortedRows::of_disjoint(&[self])
+    }
+}
+
+/// The changes of a merge: those of each table, in key order.
+#[derive(Debug)]
+pub(super) struct SortedRows([Vec<Change>; Table::ALL.len()]);
+
+impl SortedRows {
+    /// Joins parts of which no two have the same key.
+    pub(super) fn of_disjoint(parts: &[impl Deref<Target = Rows>]) -> Self {
+        Self(Table::ALL.map(|table| {
+            let runs = parts.iter().map(|rows| rows.tables[table.number()].to_vec());
+            let mut changes: Vec<Change> = runs.flatten().cloned().collect();
+            // This sort takes linear time for a few sorted runs.
+            changes.sort_by(|a, b| a.key().cmp(b.key()));
+            changes
+        }))
     }
 
-    /// Returns the number of changes of a table.
-    pub(super) const fn count(&self, table: Table) -> usize {
-        self.tables[table.number()].len()
+    /// Returns the changes of a table.
+    pub(super) fn of(&self, table: Table) -> impl ExactSizeIterator<Item = (&[u8], Option<&[u8]>)> {
+        self.0[table.number()].iter().map(|change| (change.key(), change.row()))
+    }
+
+    /// Returns the changes of all tables, whose rows may be replaced.
+    pub(super) fn iter_mut(&mut self) -> impl Iterator<Item = (Table, &mut Change)> {
+        let tables = Table::ALL.into_iter().zip(&mut self.0);
+        tables.flat_map(|(table, changes)| changes.iter_mut().map(move |change| (table, change)))
     }
 }
 
@@ -66,13 +83,14 @@ pub(super) fn changes<'a>(
 /// The changes that one part of a scan needs.
 pub(super) struct Part {
     changes: Vec<Change>,
-    /// The exclusive end, if the part stops within many removals. The engine may fill the page long before their end.
+    /// The exclusive end, if the scan may have to continue there: at another stripe, or within many removals. The engine
+    /// may fill the page long before their end.
     pub(super) end: Option<Bytes>,
 }
 
 impl Part {
-    /// Takes as many changes as a page may need.
-    pub(super) fn of<'a>(all: impl Iterator<Item = &'a Change>, limit: PageLimit) -> Self {
+    /// Takes as many changes as a page may need, from all that a stripe has before `end`.
+    pub(super) fn of<'a>(all: impl Iterator<Item = &'a Change>, end: Option<Bytes>, limit: PageLimit) -> Self {
         let (mut changes, mut budget) = (Vec::new(), Budget::new(limit));
         let mut consecutive_removals = 0;
         for change in all {
@@ -80,14 +98,14 @@ impl Part {
             match change.row() {
                 Some(row) if budget.consume(change.key(), row) => consecutive_removals = 0,
                 // Include the first row that does not fit, because it shows that more follow.
-                Some(_) => break,
+                Some(_) => return Self { changes, end: None },
                 None => consecutive_removals += 1,
             }
             if consecutive_removals == GAP_TOMBSTONES {
                 return Self { changes, end: Some(successor(change.key())) };
             }
         }
-        Self { changes, end: None }
+        Self { changes, end }
     }
 
     pub(super) fn removals(&self) -> usize {
@@ -233,7 +251,7 @@ mod tests {
             let all = together.into_iter().filter_map(|(key, row)| Some((Bytes::from(key), Bytes::from(row?))));
             let all: Vec<_> = all.filter(|(key, _)| is_in(key)).collect();
 
-            let part = Part::of(changes([&rows(&newer), &rows(&older)], Table::Hints, &from, to), limit);
+            let part = Part::of(changes([&rows(&newer), &rows(&older)], Table::Hints, &from, to), None, limit);
             let stored = below.into_iter().map(|(key, row)| Ok((Bytes::from(key), Bytes::from(row))));
             let mut builder = PageBuilder::new(limit);
             builder.add(part, stored, |_, row| Ok(Some(row))).expect("no errors");

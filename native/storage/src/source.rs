@@ -12,7 +12,7 @@ pub(super) type Range<'a> = Result<Stored<'a>, StorageError>;
 
 /// A table of the engine, between the ends of two merges. What is read from it stays valid for that long, because all
 /// later writes are still in memory.
-#[derive(Clone, Copy)]
+#[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) struct TableVersion {
     pub(super) table: Table,
     pub(super) merges: u64,

@@ -74,7 +74,7 @@ impl<'a> Target<'a> {
         if 2 * wide(std::mem::take(&mut self.bytes)) > self.volume.usable_bytes() {
             return Err(StorageError::Full);
         }
-        self.engine.merge(&std::mem::take(&mut self.rows))
+        self.engine.merge(&std::mem::take(&mut self.rows).sorted())
     }
 
     /// Calls `visit` for the rows stored so far, starting at `from`, until it returns false. `visit` may modify them.

@@ -28,7 +28,7 @@ use redb::{
 use super::CacheSize;
 use super::engine::{Count, Engine, Keys, Stored, from_io, from_writing};
 use super::locked;
-use super::rows::Rows;
+use super::rows::SortedRows;
 use super::table::{Table, Tail};
 use super::volume::Volume;
 use salvage::FILE;
@@ -180,7 +180,7 @@ impl Engine for Btree {
         keys.collect::<Result<_, _>>().map_err(|error| self.read_error(error))
     }
 
-    fn merge(&self, changes: &Rows) -> Result<(), StorageError> {
+    fn merge(&self, changes: &SortedRows) -> Result<(), StorageError> {
         for table in Table::ALL {
             let mut left = changes.of(table).peekable();
             while left.peek().is_some() {

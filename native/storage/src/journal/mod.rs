@@ -287,7 +287,7 @@ mod tests {
 
     fn append(journal: &mut Journal<File>, text: &str) {
         let mut record = Record::default();
-        record.add(|bytes| [&bytes, text.as_bytes()].concat());
+        record.add(text.as_bytes());
         journal.append(&mut record).expect("appends");
     }
 

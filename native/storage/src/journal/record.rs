@@ -37,9 +37,9 @@ impl Default for Record {
 }
 
 impl Record {
-    /// Appends to the payload through `add`.
-    pub(crate) fn add(&mut self, add: impl FnOnce(Vec<u8>) -> Vec<u8>) {
-        self.0 = add(std::mem::take(&mut self.0));
+    /// Appends to the payload.
+    pub(crate) fn add(&mut self, bytes: &[u8]) {
+        self.0.extend_from_slice(bytes);
     }
 
     /// Returns the length of the payload so far.
@@ -192,7 +192,7 @@ mod tests {
 
     fn sealed(payload: &[u8]) -> Vec<u8> {
         let mut record = Record::default();
-        record.add(|bytes| [&bytes, payload].concat());
+        record.add(payload);
         record.seal(SALT, 0, 77).expect("it is short").to_vec()
     }
 

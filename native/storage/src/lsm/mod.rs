@@ -30,7 +30,7 @@ use quorate_core::storage::StorageError;
 use super::CacheSize;
 use super::bits::wide;
 use super::engine::{Count, Engine, Keys, Stored, from_io, from_writing};
-use super::rows::Rows;
+use super::rows::SortedRows;
 use super::table::{Table, Tail};
 use super::volume::Volume;
 pub(super) use salvage::salvage;
@@ -162,8 +162,8 @@ impl Engine for Lsm {
         self.tree(tail.table).last_keys(tail)
     }
 
-    fn merge(&self, changes: &Rows) -> Result<(), StorageError> {
-        for table in Table::ALL.into_iter().filter(|table| changes.count(*table) > 0) {
+    fn merge(&self, changes: &SortedRows) -> Result<(), StorageError> {
+        for table in Table::ALL.into_iter().filter(|table| changes.of(*table).len() > 0) {
             let tree = self.tree(table);
             if self.runs(table) >= 2 * RUNS_BEHIND
                 && let Err(error) = tree.compact()
@@ -274,6 +274,7 @@ mod tests {
 
     use super::super::change::Change;
     use super::*;
+    use crate::rows::Rows;
 
     /// Returns the number of bytes that this thread has read from files.
     #[cfg(target_os = "linux")]
@@ -294,7 +295,7 @@ mod tests {
             .clone()
             .step_by(2)
             .for_each(|key| rows.set(Table::Objects, Change::new(&key.to_be_bytes(), Some(&row))));
-        lsm.merge(&rows).expect("merges");
+        lsm.merge(&rows.sorted()).expect("merges");
         let before = bytes_read();
         for key in numbers {
             let found = lsm.get(Table::Objects, &key.to_be_bytes()).expect("reads");
@@ -321,7 +322,7 @@ mod tests {
                     rows.set(Table::Objects, Change::new(&key(number), row));
                     expected.insert(number, row);
                 }
-                lsm.merge(&rows).expect("merges");
+                lsm.merge(&rows.sorted()).expect("merges");
             }
             for number in 0..8_010 {
                 let found = lsm.get(Table::Objects, &key(number)).expect("reads");
@@ -348,7 +349,7 @@ mod tests {
                 let row: Vec<u8> = (0..60).flat_map(|part| hash(number * 60 + part)).collect();
                 rows.set(Table::Objects, Change::new(&hash(number % 2_000), Some(&row)));
             }
-            tree.ingest(rows.of(Table::Objects)).expect("writes");
+            tree.ingest(rows.sorted().of(Table::Objects)).expect("writes");
         };
         write(0..2_000);
         tree.keyspace.tree.major_compact(FILE_BYTES, fjall::SeqNo::MAX).expect("compacts");
@@ -379,7 +380,7 @@ mod tests {
             let lsm = Lsm::open(root.path(), &volume, CacheSize::MIN).expect("opens");
             let mut rows = Rows::default();
             rows.set(Table::Objects, Change::new(b"key", Some(row.as_bytes())));
-            (0..2).for_each(|_| lsm.merge(&rows).expect("merges"));
+            (0..2).for_each(|_| lsm.merge(&rows.sorted()).expect("merges"));
             assert!(volume.meters.compaction_backlog.get() > 0);
             lsm.reclaim().expect("compacts");
             assert_eq!(volume.meters.compaction_backlog.get(), 0);
@@ -400,7 +401,7 @@ mod tests {
         let merge = |table| {
             let mut rows = Rows::default();
             rows.set(table, Change::new(b"key", Some(b"row")));
-            lsm.merge(&rows).expect("merges");
+            lsm.merge(&rows.sorted()).expect("merges");
         };
         let files = || std::fs::read_dir(objects.path().join("tables")).expect("lists").count();
         let begun = Instant::now();

@@ -154,7 +154,7 @@ fn a_compaction_corrects_a_flipped_bit_in_its_input() {
     let merge = |keys: &[u8]| {
         let mut rows = Rows::default();
         keys.iter().for_each(|key| rows.set(Table::Objects, Change::new(&[*key], Some(&noise((*key).into(), 500)))));
-        engine.merge(&rows).expect("merges");
+        engine.merge(&rows.sorted()).expect("merges");
     };
     merge(&[1, 2, 3]);
     assert_eq!(change_bytes(root.path(), &noise(2, 32), |bytes| bytes[0] ^= 1), 1);
@@ -236,7 +236,7 @@ fn a_repair_reads_compressed_blocks() {
     let row = |number: u32| ((Space::Objects, Bytes::from(format!("key-{number}"))), Bytes::from(vec![7; 1_000]));
     let (expected, mut rows): (Content, _) = ((0..500).map(row).collect(), Rows::default());
     expected.iter().for_each(|((_, key), row)| rows.set(Table::Objects, Change::new(key, Some(row))));
-    engine.merge(&rows).and_then(|()| engine.reclaim()).expect("writes");
+    engine.merge(&rows.sorted()).and_then(|()| engine.reclaim()).expect("writes");
     assert!(engine.spare_bytes() < 100_000, "a full compaction compresses");
     drop((engine, directory));
     repair(root.path()).expect("repairs");

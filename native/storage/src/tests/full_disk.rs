@@ -93,7 +93,7 @@ fn a_compaction_waits_until_its_live_rows_fit() {
     let merge = |keys: std::ops::Range<u8>, row: Option<&[u8]>| {
         let mut rows = Rows::default();
         keys.for_each(|key| rows.set(Table::Objects, Change::new(&[key], row)));
-        engine.merge(&rows).expect("merges");
+        engine.merge(&rows.sorted()).expect("merges");
     };
     merge(0..200, Some(&noise(1, 10_000)));
     assert_eq!((engine.reclaim(), volume.failure()), (Err(StorageError::Full), None));

@@ -157,7 +157,7 @@ fn a_failed_fsync_also_fails_the_later_ones() {
     assert!(values.sync().is_err());
     let mut rows = Rows::default();
     rows.set(Table::Objects, Change::new(b"key", Some(&[2; ROW_BYTES])));
-    assert!(values.separate_medium_rows(&rows).is_err());
+    assert!(values.separate_medium_rows(&mut rows.sorted()).is_err());
 }
 
 #[test]

@@ -26,7 +26,7 @@ use super::change::Change;
 use super::engine::{from_writing, is_media_error};
 use super::journal::Medium as _;
 use super::locked;
-use super::rows::Rows;
+use super::rows::SortedRows;
 use super::table::{Table, Write};
 use crate::blocking::blocking;
 pub(super) use folder::{Directory, Folder};
@@ -141,28 +141,29 @@ impl<F: Folder> Values<F> {
         })
     }
 
-    /// Writes the medium rows durably, and returns all rows with pointers in their place. Returns `None` if there are no
-    /// such rows or no space for them, in which case the engine stores them.
-    pub(super) fn separate_medium_rows(&self, rows: &Rows) -> Result<Option<(Rows, MutexGuard<'_, ()>)>, StorageError> {
-        let is_medium = |table, row: &[u8]| MEDIUM_BYTES.contains(&row.len()) && Self::holds(table);
-        let has_any = || rows.iter().any(|(table, change)| change.row().is_some_and(|row| is_medium(table, row)));
-        if !self.takes_medium_rows || !has_any() {
+    /// Writes the medium rows durably, and replaces them with pointers. Those for which there is no space stay, and the
+    /// engine stores them. The guard hides the new pointers from a sweep.
+    pub(super) fn separate_medium_rows(
+        &self,
+        rows: &mut SortedRows,
+    ) -> Result<Option<MutexGuard<'_, ()>>, StorageError> {
+        if !self.takes_medium_rows {
             return Ok(None);
         }
-        let merging = locked(&self.merging);
+        let mut merging = None;
         // A list of its own, so that no write to the journal waits for these files.
-        let (mut separated, mut unsynced) = (Rows::default(), Vec::new());
-        for (table, change) in rows.iter() {
-            let Some(row) = change.row().filter(|row| is_medium(table, row)) else {
-                separated.set(table, change.clone());
+        let mut unsynced = Vec::new();
+        for (table, change) in rows.iter_mut() {
+            let Some(row) = change.row().filter(|row| MEDIUM_BYTES.contains(&row.len()) && Self::holds(table)) else {
                 continue;
             };
-            let Ok((pointer, file)) = self.append(row) else { return self.failure().cloned().map_or(Ok(None), Err) };
+            merging.get_or_insert_with(|| locked(&self.merging));
+            let Ok((pointer, file)) = self.append(row) else { break };
             note_unsynced(&mut unsynced, file);
-            separated.set(table, Change::new(change.key(), Some(&pointer.to_row())));
+            *change = Change::new(change.key(), Some(&pointer.to_row()));
         }
         self.sync_files(&unsynced)?;
-        Ok(Some((separated, merging)))
+        self.failure().cloned().map_or(Ok(merging), Err)
     }
 
     /// Appends a row for the next [`Self::sync`], and returns its pointer.

@@ -31,6 +31,7 @@ use crate::id::{ActorId, Key};
 use crate::merkle::Sum;
 use crate::node::StartError;
 use crate::ring::PositionRange;
+use crate::salvage::{DELETED_ROWS, EXPIRY_ROWS};
 use crate::storage::{Batch, Page, PageLimit, Space, Storage, StorageError};
 use crate::time::WallTime;
 use crate::{codec, migrate};
@@ -124,10 +125,6 @@ pub(in crate::shard) fn remove_marks(batch: &mut Batch, slice: Slice) {
     batch.remove(Space::Meta, marks_key(slice));
 }
 
-/// The prefix of the expiry index, which lists keys whose values all expire. It is followed by the slice, the latest
-/// expiry time and the object's storage key, so a slice's rows are sorted by expiry time.
-const EXPIRY_INDEX: &[u8] = b"shard/ending/";
-
 /// An entry of the expiry index.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(in crate::shard) struct ExpiryEntry {
@@ -139,7 +136,7 @@ pub(in crate::shard) struct ExpiryEntry {
 }
 
 fn expiry_key(slice: Slice, at: WallTime, place: &[u8]) -> Vec<u8> {
-    [EXPIRY_INDEX, &[slice.number()], &at.0.to_be_bytes(), place].concat()
+    [EXPIRY_ROWS, &[slice.number()], &at.0.to_be_bytes(), place].concat()
 }
 
 /// Returns the start of a slice's expiry index entries that expire at or after `at`.
@@ -155,7 +152,7 @@ pub(in crate::shard) fn expiry_bounds(slice: Slice, at: WallTime) -> (Vec<u8>, V
 
 /// Parses a row of the expiry index. Returns `None` for any other row.
 pub(in crate::shard) fn parse_expiry(place: &[u8], row: &[u8]) -> Option<ExpiryEntry> {
-    let (at, object) = place.strip_prefix(EXPIRY_INDEX)?.get(1..)?.split_first_chunk::<8>()?;
+    let (at, object) = place.strip_prefix(EXPIRY_ROWS)?.get(1..)?.split_first_chunk::<8>()?;
     let (_, key) = placed_at(object)?;
     let bytes = u64::from_be_bytes(*row.first_chunk::<8>()?);
     Some(ExpiryEntry { key, at: WallTime(u64::from_be_bytes(*at)), bytes })
@@ -184,12 +181,8 @@ pub(in crate::shard) fn put_expiry(batch: &mut Batch, key: &Key, before: &Siblin
     }
 }
 
-/// The prefix of the index of deleted keys, whose objects hold only tombstones. It is followed by the object's storage
-/// key.
-const DELETED: &[u8] = b"shard/deleted/";
-
 fn deleted_key(place: &[u8]) -> Vec<u8> {
-    [DELETED, place].concat()
+    [DELETED_ROWS, place].concat()
 }
 
 /// Returns the start and exclusive end of a slice's entries in the index of deleted keys.
@@ -201,7 +194,7 @@ pub(in crate::shard) fn deleted_bounds(slice: Slice) -> (Vec<u8>, Vec<u8>) {
 }
 
 pub(in crate::shard) fn deleted_key_in(row: &[u8]) -> Result<Key, StorageError> {
-    let placed = row.get(DELETED.len()..).and_then(placed_at);
+    let placed = row.get(DELETED_ROWS.len()..).and_then(placed_at);
     placed.map(|(_, key)| key).ok_or_else(|| StorageError::Corrupt(String::from("the index entry of a deleted key")))
 }
 
