@@ -7,10 +7,10 @@ use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
 use core::cell::Cell;
 
-use super::request::{PAGE, Request};
+use super::request::{PAGE, Request, page_of};
 use super::{RequestNumber, Requests};
 use crate::limits;
-use crate::storage::{PageLimit, Storage};
+use crate::storage::Storage;
 use crate::strong::context::Context;
 use crate::strong::replica::Replica;
 use crate::strong::state_machine::{StateMachine, prefetch_rows};
@@ -142,7 +142,7 @@ fn prefetch<S: Storage>(map: &StateMachine, storage: &S, request: &Request) -> u
         }
         query @ (StrongQuery::List { range, limit, at } | StrongQuery::ListDescending { range, limit, at }) => {
             let at = if let ReadConsistency::At(revision) = at { *revision } else { map.state.revision };
-            let limit = PageLimit { rows: (*limit).clamp(1, PAGE.rows), ..PAGE };
+            let limit = page_of(*limit);
             let _ = map.time_of(storage, at);
             let page = match query {
                 StrongQuery::List { .. } => map.prefetch_list(storage, range, at, limit),

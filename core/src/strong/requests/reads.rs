@@ -4,13 +4,13 @@ use alloc::vec::Vec;
 
 use super::Requests;
 use super::read_set::{Unread, read_values};
-use super::request::{PAGE, RequestNumber, State};
+use super::request::{RequestNumber, State, page_of};
 use crate::id::{NodeId, RequestId};
 use crate::limits;
 use crate::message::StrongMessage;
 use crate::planted::planted;
 use crate::raft::Index;
-use crate::storage::{PageLimit, Storage, StorageError};
+use crate::storage::{Storage, StorageError};
 use crate::strong::context::Context;
 use crate::strong::replica::Replica;
 use crate::transaction::{ReadConsistency, ResponsePayload, Stored, StrongError, StrongQuery, StrongResponse};
@@ -189,7 +189,7 @@ impl Requests {
             }
             query @ (StrongQuery::List { range, limit, .. } | StrongQuery::ListDescending { range, limit, .. }) => {
                 let made_ms = made_ms()?;
-                let limit = PageLimit { rows: (*limit).clamp(1, PAGE.rows), ..PAGE };
+                let limit = page_of(*limit);
                 let mut page = match query {
                     StrongQuery::List { .. } => map.list(&context.storage, range, revision, limit)?,
                     _ => map.list_descending(&context.storage, range, revision, limit)?,

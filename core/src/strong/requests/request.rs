@@ -22,6 +22,11 @@ pub(super) const PAGE: PageLimit = PageLimit { rows: 256, bytes: 1_024 * 1_024 }
 
 const _: () = assert!(PAGE.rows <= limits::STEP_ROWS_MAX);
 
+/// Returns the size of the page for a listing that asks for `limit` keys.
+pub(super) fn page_of(limit: u32) -> PageLimit {
+    PageLimit { rows: limit.clamp(1, PAGE.rows), ..PAGE }
+}
+
 /// The sender of a request.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(in crate::strong) enum Caller {

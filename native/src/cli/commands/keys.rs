@@ -8,7 +8,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
 use encoding_rs::UTF_8;
-use quorate_api::{LimitsResponse, ReadResponse, ReplicationResult, StoredValue, WriteResponse};
+use quorate_api::{ReadResponse, ReplicationResult, StoredValue, WriteResponse};
 use quorate_client::raw::{Request, decode, parse};
 use quorate_client::{Client, Quorum, ReadOptions, WriteOptions};
 use quorate_core::cluster_version::ClusterVersion;
@@ -18,6 +18,7 @@ use super::other_kind::strong_hint;
 use crate::cli::console;
 use crate::cli::remote::arguments::ClientArguments;
 use crate::cli::remote::error::ClientError;
+use crate::cli::remote::limits;
 use crate::cli::remote::output::{accepted, show_body};
 
 /// Reads a key and prints it; with `raw`, prints only what `put` was given.
@@ -74,8 +75,7 @@ pub(super) async fn write(
 
 /// Returns true if every node knows `?content_type=`. Any other would store the JSON as opaque bytes.
 async fn keeps_whitespace(cluster: &Client) -> Result<bool, ClientError> {
-    let response = accepted(cluster.execute(Request::get("/api/v1/limits?".into()), None).await?)?;
-    let limits: LimitsResponse = parse(&response.body)?;
+    let limits = limits::of(cluster.execute(limits::request(), None).await)?;
     Ok(limits.level >= ClusterVersion::VERBATIM_JSON.number())
 }
 

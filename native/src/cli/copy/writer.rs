@@ -16,6 +16,7 @@ use super::cluster::{Cluster, is_about_the_key};
 use super::record::Record;
 use super::{eventual, strong};
 use crate::cli::remote::error::ClientError;
+use crate::cli::remote::limits;
 use crate::cli::remote::window::Window;
 
 /// The most batches in flight.
@@ -188,19 +189,13 @@ impl Writer {
 
 /// Returns the strictest limits of the nodes that respond, and the moment of their `time_ms`.
 async fn read_limits(cluster: &Cluster) -> Result<(LimitsResponse, Instant), Error> {
-    let request = || Request::get("/api/v1/limits?".into());
     let mut value_bytes_max = usize::MAX;
-    for response in cluster.send_to_every_node(&request()).await? {
-        match response {
-            Err(error) if error.code() == Some("not_found") => return Ok((LimitsResponse::default(), Instant::now())),
-            response => {
-                value_bytes_max = value_bytes_max.min(parse::<LimitsResponse>(&response?.body)?.max_value_bytes);
-            }
-        }
+    for result in cluster.send_to_every_node(&limits::request()).await? {
+        value_bytes_max = value_bytes_max.min(limits::of(result)?.max_value_bytes);
     }
     // The time comes from a request of its own, which has not waited for the slowest node.
-    let response = cluster.retrying(async || cluster.client.execute(request(), None).await).await?;
-    let mut limits: LimitsResponse = parse(&response.body)?;
+    let result = cluster.retrying(async || cluster.client.execute(limits::request(), None).await).await;
+    let mut limits = limits::of(result)?;
     limits.max_value_bytes = value_bytes_max;
     Ok((limits, Instant::now()))
 }

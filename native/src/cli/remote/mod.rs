@@ -2,6 +2,7 @@
 
 pub(crate) mod arguments;
 pub(crate) mod error;
+pub(crate) mod limits;
 pub(crate) mod output;
 pub(crate) mod progress;
 pub(crate) mod table;
