@@ -451,6 +451,9 @@ pub struct Config {
     /// True if a write without a context is proposed without a read where that is safe, which usually saves a round
     /// trip. Off by default; the server turns it on.
     pub optimistic_writes: bool,
+    /// The time for which startup waits for unresponsive members that are not considered dead, once one member has
+    /// confirmed the store. Defaults to 2 s.
+    pub confirm_timeout: Duration,
     /// Largest value accepted, in bytes. Defaults to 1 MiB.
     pub value_bytes_max: usize,
     /// The trace events to emit. Defaults to all.
@@ -495,6 +498,7 @@ impl Default for Config {
             linger: Duration::from_millis(1),
             busy_from: BUSY_FROM,
             optimistic_writes: false,
+            confirm_timeout: Duration::from_secs(2),
             value_bytes_max: limits::VALUE_BYTES_DEFAULT,
             trace: Trace::Steps,
             evict_after: Some(Duration::from_secs(24 * 60 * 60)),

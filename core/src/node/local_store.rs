@@ -17,7 +17,7 @@
 //! - A copy taken after the last tick that any member received.
 //! - A copy taken before any other node joined, until a member contacts it.
 //! - A copy whose newer identity is remembered only by members that are considered dead or do not respond within
-//!   [`CONFIRM_TIMEOUT`]. A member that knows that identity only from a layout detects only the actor that it replaced.
+//!   [`Config::confirm_timeout`]. A member that knows that identity only from a layout detects only the actor that it replaced.
 //! - A copy whose actor no responding member knows, and whose boot number is above all that they remember.
 //! - A restore of the whole cluster from copies taken at the same time. Contexts that clients obtained since then cover
 //!   dots that will be reissued. After such a restore, clients must read before they write.
@@ -36,6 +36,7 @@ use core::time::Duration;
 use super::ToShard;
 use super::context::Context;
 use super::rows::{self, Rows, StoreRow};
+use crate::config::Config;
 use crate::event::EventKind;
 use crate::id::{ActorId, NodeId};
 use crate::layout::{History, Layout, LayoutGossipDigest};
@@ -47,10 +48,7 @@ use crate::sorted::SortedSet;
 use crate::storage::{Batch, Seq, Space, Storage};
 use crate::time::Time;
 
-/// The time for which startup waits for unresponsive members that are not considered dead, provided that one member has
-/// responded.
-const CONFIRM_TIMEOUT: Duration = Duration::from_secs(2);
-/// The retry interval for unresponsive members, until the store is confirmed and [`CONFIRM_TIMEOUT`] has passed.
+/// The retry interval for unresponsive members, until the store is confirmed and its timeout has passed.
 const RETRY_INTERVAL: Duration = Duration::from_millis(200);
 /// The retry interval afterwards. All members should learn this identity, even those that were down when it began.
 const SLOW_RETRY_INTERVAL: Duration = Duration::from_secs(2);
@@ -72,6 +70,8 @@ pub(super) struct LocalStore {
     ticks: u64,
     /// The actor under which this store voted before it was excluded and rejoined. It still has that actor's promises.
     former: Option<ActorId>,
+    /// See [`Config::confirm_timeout`].
+    timeout: Duration,
     check: IdentityCheck,
 }
 
@@ -121,17 +121,18 @@ enum ActorOrigin {
 
 impl IdentityCheck {
     /// Starts the check. `confirmed` is true for a store that no other node knows, which needs no confirmation.
-    fn new(confirmed: bool, now: Time) -> Self {
-        let (until, tick_due) = (now + CONFIRM_TIMEOUT, now + TICK_INTERVAL);
+    fn new(confirmed: bool, now: Time, timeout: Duration) -> Self {
+        let (until, tick_due) = (now + timeout, now + TICK_INTERVAL);
         Self { confirmed, until, due: Some(now), tick_due, ..Self::default() }
     }
 }
 
 impl LocalStore {
-    pub(super) fn new(rows: &Rows, nonce: u64, now: Time) -> Self {
+    pub(super) fn new(rows: &Rows, nonce: u64, now: Time, config: &Config) -> Self {
+        let timeout = config.confirm_timeout;
         // A node that is alone has a new actor, and no peer to confirm it.
-        let check = IdentityCheck { is_salvaged: rows.is_salvaged, ..IdentityCheck::new(rows.minted, now) };
-        Self { nonce, boot: rows.boot, inherited_boot: 0, ticks: rows.ticks, former: rows.former, check }
+        let check = IdentityCheck { is_salvaged: rows.is_salvaged, ..IdentityCheck::new(rows.minted, now, timeout) };
+        Self { nonce, boot: rows.boot, inherited_boot: 0, ticks: rows.ticks, former: rows.former, timeout, check }
     }
 
     pub(super) const fn nonce(&self) -> u64 {
@@ -161,7 +162,7 @@ impl LocalStore {
 
     /// Restarts the check in a new cluster, where no member can remember this store.
     pub(super) fn enter_cluster(&mut self, now: Time) {
-        self.check = IdentityCheck::new(true, now);
+        self.check = IdentityCheck::new(true, now, self.timeout);
     }
 
     /// Makes later boots and actors continue from the boot number of an earlier store of this node. With a lower number,
@@ -336,7 +337,7 @@ impl LocalStore {
 
     /// Ends the check: the store continues under a new actor, keeping the objects but pulling every slice again.
     fn renew(&mut self, now: Time, forgot: bool, former: Option<ActorId>, reason: &str) -> NewActor {
-        (self.check.confirmed, self.check.until) = (true, now + CONFIRM_TIMEOUT);
+        (self.check.confirmed, self.check.until) = (true, now + self.timeout);
         if forgot {
             self.check.origin = ActorOrigin::Reborn;
         }

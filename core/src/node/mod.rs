@@ -126,7 +126,7 @@ impl<S: Storage> Node<S> {
             weight: start.config.weight,
             tags: start.config.tags.clone(),
         };
-        let local_store = LocalStore::new(&rows, rng.u64(), now);
+        let local_store = LocalStore::new(&rows, rng.u64(), now, &start.config);
         let membership = Membership::new(me, start.config.timing, rng.fork(), rows.members);
         let broadcast = Broadcast::new(start.node.clone(), start.config.timing, rng.fork(), start.wall.0);
         let joining = Joining::new(Seeds::new(&start, rows.identity.is_some(), now), now);

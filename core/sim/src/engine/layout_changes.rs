@@ -65,10 +65,14 @@ impl World {
         if !self.has_spare_owner(region) {
             let n = usize::from(self.cluster.replication().n.get());
             let owners = self.staying_owners(region);
+            let owners = match owners {
+                1 => "there is only 1 owner".into(),
+                _ => format!("there are only {owners} owners"),
+            };
             return Err(if n < OWNERS_MIN {
-                format!("there are only {owners} owners, and with fewer, a majority would need all of them")
+                format!("{owners}, and with fewer, a majority would need all of them")
             } else {
-                format!("each key has {n} replicas, and there are only {owners} owners")
+                format!("each key has {n} replicas, and {owners}")
             });
         }
         if !self.can_decide(|_| false, |owner| *owner == leaving) {

@@ -27,7 +27,7 @@ impl World {
     /// Ends the process of a node. A prefix of its unsynced batches may survive.
     pub(super) fn end_process(&mut self, host: HostIndex, state: ProcessState) {
         self.observe_raft_exit(host);
-        if self.cluster.hosts[host].crash(self.cluster.now, state, self.cluster.setting.loses_unsynced) {
+        if self.cluster.hosts[host].crash(self.cluster.now, state, self.cluster.setting.is_exercise) {
             self.checker.note(Fault::TornBatch);
         }
         for item in self.waiting.remove(&host).unwrap_or_default() {
@@ -124,6 +124,9 @@ impl World {
     /// Executes the outputs of a process.
     pub(super) fn execute_outputs(&mut self, host: HostIndex, mut outputs: Vec<HostOutput>) {
         let boot = self.cluster.hosts[host].boot;
+        if self.recording {
+            self.raft_trace.preview(&outputs);
+        }
         for output in outputs.drain(..) {
             match output {
                 HostOutput::Send { to, envelope } => self.send(host, &to, &envelope),

@@ -214,7 +214,7 @@ impl World {
 }
 
 /// Returns the sender, the receiver and the Raft message in an envelope.
-fn raft_message(envelope: &Envelope) -> Option<(RaftMemberId, RaftMemberId, &raft::Message)> {
+pub(super) fn raft_message(envelope: &Envelope) -> Option<(RaftMemberId, RaftMemberId, &raft::Message)> {
     let Message::Strong(message) = &envelope.message else { return None };
     let StrongMessage::Raft { from, to, message, .. } = &**message else { return None };
     Some((*from, *to, message))

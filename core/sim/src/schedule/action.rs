@@ -69,9 +69,10 @@ pub struct Setting {
     /// True if writes without a context skip the read where that is safe, as on real nodes. Off by default, so that
     /// saved runs replay as they were recorded.
     pub optimistic_writes: bool,
-    /// True if a crash keeps no unsynced batch, so that an exercise takes no luck. No file or link has it.
+    /// True if only the rules of the textbook decide: a crash keeps no unsynced batch, and a restarted node does not wait
+    /// for members that it cannot reach. No file or link has it.
     #[serde(skip)]
-    pub loses_unsynced: bool,
+    pub is_exercise: bool,
     /// The optional features of the hosts.
     pub environment: Environment,
 }
@@ -100,7 +101,7 @@ impl Default for Setting {
             strong: false,
             blind_leaders: false,
             optimistic_writes: false,
-            loses_unsynced: false,
+            is_exercise: false,
             environment: Environment::default(),
         }
     }

@@ -71,7 +71,7 @@ impl Exercise {
         // A message that the trace shows as sent must be in flight after a step, not waiting for an fsync.
         let sync_max = Duration::ZERO;
         let setting =
-            Setting { seed, planted, sync_max, unlimited_faults: true, loses_unsynced: true, ..self.setting.clone() }
+            Setting { seed, planted, sync_max, unlimited_faults: true, is_exercise: true, ..self.setting.clone() }
                 .with_optimistic_writes();
         let start = (self.start.iter())
             .flat_map(|(action, ms)| [Instruction::Do(action.clone()), Instruction::Wait(Duration::from_millis(*ms))]);

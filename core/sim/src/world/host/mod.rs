@@ -43,6 +43,8 @@ use super::disk::{SimStore, StepCost};
 use super::evaluator::Evaluator;
 use crate::Setting;
 
+/// Long enough for the members that a restarted node can reach to respond.
+const EXERCISE_CONFIRM_TIMEOUT: Duration = Duration::from_millis(50);
 /// The number of shards per process: more than one, to exercise routing between them.
 const SHARDS: u32 = 2;
 
@@ -196,6 +198,11 @@ impl Host {
             strong_keys: setting.strong,
             busy_from: setting.busy_from,
             optimistic_writes: setting.optimistic_writes,
+            confirm_timeout: if setting.is_exercise {
+                EXERCISE_CONFIRM_TIMEOUT
+            } else {
+                Config::default().confirm_timeout
+            },
             #[cfg(feature = "planted")]
             planted: setting.planted,
             ..Config::default()
