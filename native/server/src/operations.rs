@@ -2,7 +2,7 @@
 //! It is only for diagnosis, so losing its tail in a crash loses no data.
 
 use std::io;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Condvar, Mutex, MutexGuard};
 use std::time::Duration;
 
@@ -23,7 +23,7 @@ use crate::observability::clocks::Clocks;
 const ENTRIES_MAX: usize = 1_000;
 /// Longest value in an entry, in bytes of JSON. Longer values are truncated.
 const VALUE_BYTES_MAX: usize = 256;
-/// The interval between batches written to the store. On a busy node most entries are evicted before that.
+/// The minimum interval between batches written to the store. On a busy node most entries are evicted before that.
 const WRITE_INTERVAL: Duration = Duration::from_secs(5);
 
 /// One client operation, as it is stored.
@@ -80,8 +80,10 @@ struct Shared {
     restored: u64,
     /// The number of the last entry added. Its place may still be unfilled.
     last: AtomicU64,
+    /// True while the writer waits for an entry. Only the first one takes the lock to wake it.
+    is_idle: AtomicBool,
     progress: Mutex<Progress>,
-    /// Signalled when a flush is requested, and after each write.
+    /// Signalled for that entry, when a flush is requested, and after each write.
     changed: Condvar,
 }
 
@@ -139,6 +141,7 @@ impl OperationLog {
             first: first_row,
             restored: last,
             last: AtomicU64::new(last),
+            is_idle: AtomicBool::new(false),
             progress: Mutex::new(Progress { written: last, requested: last }),
             changed: Condvar::new(),
         });
@@ -155,8 +158,12 @@ impl OperationLog {
         let LoggedOperation { kind, key, value, clocks, siblings } = operation;
         let (key, value) = (key.clone(), value.map(ValuePrefix::of));
         let timestamp = epoch::now().as_secs();
-        let id = self.0.last.fetch_add(1, Ordering::Relaxed) + 1;
+        let id = self.0.last.fetch_add(1, Ordering::SeqCst) + 1;
         self.0.keep(Kept::Noted(Noted { id, kind, key, value, clocks, timestamp, siblings }));
+        if self.0.is_idle.load(Ordering::SeqCst) && self.0.is_idle.swap(false, Ordering::SeqCst) {
+            let _progress = locked(&self.0.progress);
+            self.0.changed.notify_all();
+        }
         self.0.len_at(id)
     }
 
@@ -185,7 +192,7 @@ impl OperationLog {
 
 impl Shared {
     fn last(&self) -> u64 {
-        self.last.load(Ordering::Relaxed)
+        self.last.load(Ordering::SeqCst)
     }
 
     /// Returns the number of the oldest entry that is retained while `last` is the newest.
@@ -228,8 +235,10 @@ impl Shared {
         let mut first_row = self.first;
         let mut written = self.restored;
         loop {
-            let is_idle = |progress: &mut Progress| progress.requested <= written;
-            drop(self.changed.wait_timeout_while(locked(&self.progress), WRITE_INTERVAL, is_idle));
+            drop(self.changed.wait_while(locked(&self.progress), |_| {
+                self.is_idle.store(true, Ordering::SeqCst);
+                self.last() == written
+            }));
             let entries = self.since(written);
             let Some(last) = entries.last().map(|entry| entry.id) else { continue };
             let row = |entry: &Entry| Some((entry.id, Bytes::from(serde_json::to_vec(entry).ok()?)));
@@ -241,8 +250,11 @@ impl Shared {
             }
             first_row = first_kept;
             written = last;
-            locked(&self.progress).written = last;
+            let mut progress = locked(&self.progress);
+            progress.written = last;
             self.changed.notify_all();
+            // A flush ends this pause early.
+            drop(self.changed.wait_timeout_while(progress, WRITE_INTERVAL, |progress| progress.requested <= written));
         }
     }
 }
@@ -350,6 +362,15 @@ mod tests {
         assert_eq!(ids, [2_499, 2_500, 2_501]);
         second.flush(Duration::from_secs(20));
         assert_eq!(rows(), (1_502..=2_501).collect::<Vec<_>>());
+    }
+
+    #[test]
+    fn an_entry_of_a_quiet_node_is_stored_without_a_flush_or_a_pause() {
+        let directory = tempfile::tempdir().expect("a directory");
+        let store = Store::open(directory.path(), StorageKind::Lsm, Durability::Sync, CacheSize::MIN).expect("opens");
+        add(&log(&store), "k", None);
+        let is_stored = || store.operations().expect("reads").pop();
+        quorate_local::poll(WRITE_INTERVAL * 4 / 5, Duration::from_millis(5), is_stored).expect("it is stored");
     }
 
     #[test]

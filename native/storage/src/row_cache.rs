@@ -3,8 +3,8 @@
 
 use std::hash::{BuildHasher as _, RandomState};
 
-use quick_cache::Weighter;
 use quick_cache::sync::{Cache, DefaultLifecycle};
+use quick_cache::{OptionsBuilder, Weighter};
 use rustc_hash::FxBuildHasher;
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
@@ -17,6 +17,9 @@ use super::table::Table;
 const ROW_OVERHEAD_BYTES: u64 = 128;
 /// The typical size of a row with its key, in bytes. It bounds the number of evicted keys that the cache remembers.
 const USUAL_ROW_BYTES: usize = 512;
+/// The least capacity behind one of the cache's locks. A larger row is never cached.
+const SHARD_BYTES_MIN: usize = 6 * 1_024 * 1_024;
+
 /// The tables that get point reads.
 const TABLES: [Table; 2] = [Table::Objects, Table::Strong];
 
@@ -47,7 +50,15 @@ impl Default for RowCache {
 impl RowCache {
     pub(super) fn new(size: CacheSize) -> Self {
         let (usual, bytes) = (size.rows() / USUAL_ROW_BYTES, wide(size.rows()));
-        let rows = Cache::with(usual, bytes, Weight, FxBuildHasher, DefaultLifecycle::default());
+        let shards = (size.rows() / SHARD_BYTES_MIN).clamp(1, 256);
+        let options =
+            OptionsBuilder::new().estimated_items_capacity(usual).weight_capacity(bytes).shards(shards).build();
+        let rows = Cache::with_options(
+            options.expect("both capacities are set"),
+            Weight,
+            FxBuildHasher,
+            DefaultLifecycle::default(),
+        );
         Self { rows, seed: RandomState::new().hash_one("rows") }
     }
 

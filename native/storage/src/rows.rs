@@ -83,8 +83,7 @@ pub(super) fn changes<'a>(
 /// The changes that one part of a scan needs.
 pub(super) struct Part {
     changes: Vec<Change>,
-    /// The exclusive end, if the scan may have to continue there: at another stripe, or within many removals. The engine
-    /// may fill the page long before their end.
+    /// The exclusive end, unless that is the scan's own. The scan continues there if its page is not full.
     pub(super) end: Option<Bytes>,
 }
 
@@ -95,13 +94,10 @@ impl Part {
         let mut consecutive_removals = 0;
         for change in all {
             changes.push(change.clone());
-            match change.row() {
-                Some(row) if budget.consume(change.key(), row) => consecutive_removals = 0,
-                // Include the first row that does not fit, because it shows that more follow.
-                Some(_) => return Self { changes, end: None },
-                None => consecutive_removals += 1,
-            }
-            if consecutive_removals == GAP_TOMBSTONES {
+            consecutive_removals = if change.row().is_some() { 0 } else { consecutive_removals + 1 };
+            // The first row that does not fit is included, because it shows that more follow.
+            let is_full = change.row().is_some_and(|row| !budget.consume(change.key(), row));
+            if is_full || consecutive_removals == GAP_TOMBSTONES {
                 return Self { changes, end: Some(successor(change.key())) };
             }
         }
