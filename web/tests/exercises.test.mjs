@@ -24,7 +24,7 @@ async function visit(options, address, body) {
 
 const shows = (page, state) => page.locator(`.exercise[data-state="${state}"]`).waitFor();
 const button = (page, name) => page.getByRole("button", { name, exact: true });
-const narrates = (page, hasText) => page.locator(".exercise-status", { hasText }).waitFor();
+const narrates = (page, hasText) => page.locator(".practice-status", { hasText }).waitFor();
 const handedIn = (page) => page.locator(".hand-in input").inputValue();
 
 async function assertUsable(page, state) {
@@ -62,6 +62,8 @@ async function assertOnlyWatched(page, link) {
   assert.equal(await page.locator(".hand-in label").textContent(), `The solution of ${STUDENT}`);
   await button(page, "Replay").click();
   assert.deepEqual(await entries(page, "Node B"), ["Inspect"]);
+  const under = (rule, hasText) => page.getByRole("region", { name: `Under the ${rule} rule` }).locator(".sheet-words", { hasText });
+  await Promise.all([under("wrong", /tea.*(ok|acknowledged)/), under("right", /tea.*waiting/)].map((words) => words.waitFor({ state: "attached" })));
   await shows(page, "solved");
   assert.deepEqual(await page.evaluate(() => Object.keys(localStorage)), []);
   await page.goto(link.slice(0, -5));
@@ -82,6 +84,17 @@ describe("exercises", { concurrency: true }, () => {
       await button(page, "Copied").waitFor();
       const copied = await page.evaluate(() => navigator.clipboard.readText());
       await Promise.all([assertRemembered(page, copied), visit(LAPTOP, copied, (other) => assertOnlyWatched(other, copied))]);
+    }));
+
+  test("the wrong line lights up when it runs, and the disks lack what it has acknowledged", () =>
+    visit(LAPTOP, "#exercise=no-fsync", async (page) => {
+      await button(page, "Practise without an ID").click();
+      await spot(page, "Node A").waitFor();
+      assert.equal(await page.locator(".is-running").count(), 0);
+      await request(page, "alice", "Write", { value: "tea", via: "A" });
+      await page.locator(".rule-wrong.is-running", { hasText: "B ran the wrong line" }).waitFor();
+      await page.locator(".sheet-words", { hasText: "B’s memory: tea.B’s disk: milk." }).waitFor({ state: "attached" });
+      await page.locator(".practice-status .mention", { hasText: "tea" }).waitFor();
     }));
 
   test("an unsolved attempt survives a reload", () =>
@@ -105,7 +118,7 @@ describe("exercises", { concurrency: true }, () => {
       await touch(page, "Node A", "Isolate");
       await button(page, "Task").tap();
       await button(page, "Continue practising").tap();
-      await button(page, "Tip").tap();
+      await button(page, "Tip 1 of 3").tap();
       await page.getByRole("log", { name: "Tips" }).waitFor();
       await assertUsable(page, "running");
       await touch(page, "Node B", "Elect");

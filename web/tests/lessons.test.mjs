@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { readFile, readdir } from "node:fs/promises";
 import { describe, test } from "node:test";
 import { IS_EXHAUSTIVE } from "./harness.mjs";
-import { pages, shared, speedUp } from "./pages.mjs";
+import { pages, setSpeed, shared, speedUp } from "./pages.mjs";
 import { entries, request, touch } from "./stage.mjs";
 
 const DESK = { viewport: { width: 1440, height: 900 } };
@@ -57,9 +57,9 @@ async function showMe(page, { hints }) {
 
 /** Waits until this much simulated time has passed. */
 async function pass(page, seconds) {
-  const clock = await page.locator(".transport .now b").elementHandle();
-  const end = Number((await clock.getAttribute("title")).replace(/[^\d.]/g, "")) + seconds;
-  await page.waitForFunction(([now, until]) => Number(now.title.replace(/[^\d.]/g, "")) >= until, [clock, end]);
+  const clock = await page.locator(".practice-status").elementHandle();
+  const end = Number(await clock.getAttribute("data-now")) + 1_000 * seconds;
+  await page.waitForFunction(([status, until]) => Number(status.dataset.now) >= until, [clock, end]);
 }
 
 /** Reads the lesson's key, or writes a value to it, and waits for the response. */
@@ -104,7 +104,7 @@ const VIEWS = { ring: "Ring", quorum: "Quorums", versions: "Vector clocks", merk
 
 /** Asserts that the drawing is large, and that nothing covers or clips it, the scenario, the goal or the buttons. */
 async function assertInSight(page, id) {
-  const hidden = await page.locator(".stage, .lesson > p, .lesson-actions").evaluateAll((parts) =>
+  const hidden = await page.locator(".stage, .lesson > p, .practice-controls").evaluateAll((parts) =>
     parts.filter((part) => {
       const { left, top, right, bottom } = part.getBoundingClientRect();
       return ![[left + 4, top + 4], [right - 4, bottom - 4]].every(([x, y]) => part.contains(document.elementFromPoint(x, y)));
@@ -125,7 +125,7 @@ describe("every lesson", () => {
         for (const [step, ...values] of TAPS[each.id]) {
           await assertInSight(page, each.id);
           // Time must not race between two taps: a clock that is 30 s fast only wins for that long.
-          await page.getByLabel("Speed").selectOption({ label: step === pass ? "100×" : "1×" });
+          await setSpeed(page, step === pass ? "100×" : "1×");
           await step(page, ...values);
         }
         await speedUp(page, "100×");
@@ -269,7 +269,7 @@ describe("a learner", () => {
       await page.locator(".inspector").getByRole("button", { name: "Mark" }).waitFor();
       assert.equal(await page.getByRole("button", { name: /^Restart/ }).count(), 0);
       await page.keyboard.press("r");
-      await page.locator(".lesson-status .remark", { hasText: "not available in this lesson" }).waitFor();
+      await page.locator(".practice-status .remark", { hasText: "not available in this lesson" }).waitFor();
     }));
 
   test("solves one by keyboard alone", () =>
@@ -286,7 +286,7 @@ describe("a learner", () => {
       await page.locator(".node:focus").waitFor();
       while ((await page.evaluate(() => document.activeElement.dataset.node)) !== "D") await page.keyboard.press("ArrowRight");
       for (const key of [" ", "p"]) await page.keyboard.press(key);
-      await page.locator(".scrubber .fault").waitFor({ state: "attached" });
+      await page.locator('button[aria-disabled="false"]', { hasText: "Undo" }).waitFor();
       for (const [client, asked, at, outcome] of [["alice", "put cart eggs", "A", "ok"], ["bob", "get cart", "D", "milk"]]) {
         await page.keyboard.press("/");
         await page.locator("#command-line:focus").waitFor();
@@ -317,7 +317,7 @@ describe("a teacher", () => {
         ["lesson=old-news&solution=2AAA", "This link is truncated or corrupt"],
       ]) {
         await page.evaluate((to) => (location.hash = to), hash);
-        await page.locator(".lesson-status .remark", { hasText: reason }).waitFor();
+        await page.locator(".practice-status .remark", { hasText: reason }).waitFor();
       }
     }));
 

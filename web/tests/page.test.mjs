@@ -205,16 +205,24 @@ describe("faults", () => {
       await page.locator(".members tr.dead", { hasText: "B" }).waitFor();
     }));
 
-  test("a drag marks nodes, and a press cuts them off from the others", () =>
+  test("a client that is dragged onto a node sends its request there", () =>
     onPage(DESK, async (page) => {
-      const [b, c] = [await middle(page, "B"), await middle(page, "C")];
-      await page.mouse.move(Math.max(b.x, c.x) + 60, Math.min(b.y, c.y) - 40);
+      const [client, d] = [await page.locator('.spot[data-spot="Client bob"]').boundingBox(), await middle(page, "D")];
+      await page.mouse.move(client.x + client.width / 2, client.y + client.height / 2);
       await page.mouse.down();
-      await page.mouse.move(Math.min(b.x, c.x) - 40, Math.max(b.y, c.y) + 10, { steps: 5 });
+      await page.mouse.move(d.x, d.y, { steps: 5 });
       await page.mouse.up();
-      await hasClass(page, "B", "marked");
-      await hasClass(page, "C", "marked");
-      await touch(page, "Node B", "Isolate");
+      assert.equal(await page.locator(".spot-menu select").inputValue(), "D");
+      await faulty(page);
+    }));
+
+  test("a stroke partitions the nodes", () =>
+    onPage(DESK, async (page) => {
+      const [a, b, c, d] = await Promise.all([..."ABCD"].map((node) => middle(page, node)));
+      await page.mouse.move((a.x + b.x) / 2, (a.y + b.y) / 2);
+      await page.mouse.down();
+      await page.mouse.move((c.x + d.x) / 2, (c.y + d.y) / 2, { steps: 5 });
+      await page.mouse.up();
       await faulty(page, "split A D E | B C");
       await cluster(page, "Heal: split");
       await faulty(page);

@@ -67,13 +67,23 @@ export function faulty(page, ...titles) {
 /** The speeds that the page offers, as it says them. */
 const PACES = ["1/1000", "1/100", "1/10", "1×", "10×", "100×", "max"];
 
-/** Presses the key for the next faster speed until time passes at least so fast. */
-export async function speedUp(page, wanted) {
-  const pace = page.locator(".speed");
+const shownSpeed = () => document.querySelector(".speed")?.value ?? document.querySelector(".pace")?.textContent ?? "Auto";
+
+/** Presses a key that changes the speed, until the speed that the page shows passes a test. */
+async function pressUntil(page, key, isReached) {
   for (;;) {
-    const before = await pace.inputValue();
-    if (PACES.indexOf(before) >= PACES.indexOf(wanted)) return;
-    await page.keyboard.press("]");
-    await page.waitForFunction((old) => document.querySelector(".speed").value !== old, before);
+    const before = await page.evaluate(shownSpeed);
+    if (isReached(PACES.indexOf(before))) return;
+    await page.keyboard.press(key);
+    while ((await page.evaluate(shownSpeed)) === before) await page.evaluate(() => new Promise(requestAnimationFrame));
   }
+}
+
+/** Presses the key for the next faster speed until time passes at least so fast. */
+export const speedUp = (page, wanted) => pressUntil(page, "]", (pace) => pace >= PACES.indexOf(wanted));
+
+/** Sets the speed by its keys. */
+export async function setSpeed(page, wanted) {
+  await speedUp(page, wanted);
+  await pressUntil(page, "[", (pace) => pace <= PACES.indexOf(wanted));
 }

@@ -45,7 +45,7 @@ test("a lesson keeps the attempt over a reload", () =>
       await touch(page, "Node D", "Isolate");
       await page.waitForFunction((old) => JSON.stringify(history.state) !== old, before);
       await page.reload();
-      await page.locator(".scrubber .fault").waitFor({ state: "attached" });
+      await page.locator(".sheet-words", { hasText: "Network: split" }).waitFor({ state: "attached" });
       assert.equal(new URL(page.url()).hash, "#lesson=old-news");
     },
     `${shared.files.address}#lesson=old-news`,

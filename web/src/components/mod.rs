@@ -1,6 +1,7 @@
 //! The parts of the page that the playground and the dashboard share: the stage that hosts the views, the inspector and
 //! the keyboard shortcuts. A component that only one of them uses belongs in its folder.
 
+pub(crate) mod chips;
 pub(crate) mod icon;
 pub mod inspector;
 pub(crate) mod key_listener;

@@ -4,13 +4,12 @@ use quorate_core::id::NodeId;
 use yew::prelude::*;
 
 use crate::model::Model;
-use crate::render::draw_list::Token;
 use crate::text::format;
-use crate::views::common::node_badge::{colour, palette_index};
+use crate::views::common::node_badge::{colour, ink};
 
 /// Renders a node's disc.
 pub(crate) fn disc(model: &Model, node: &NodeId) -> Html {
-    let ink = palette_index(model, node).map_or(Token::OnDisc, Token::OnMember);
+    let ink = ink(model, node);
     let style = format!("--fill:var({});--text:var({})", colour(model, node).property(), ink.property());
     html! { <span class="disc" {style} title={node.to_string()}>{format::badge(node.as_str())}</span> }
 }

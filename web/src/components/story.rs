@@ -9,6 +9,7 @@ use quorate_core::time::Time;
 use quorate_core::view::OperationView;
 use yew::prelude::*;
 
+use crate::components::chips;
 use crate::model::freshness::Sight;
 use crate::model::{Model, Selection, explain, traffic};
 use crate::text::format;
@@ -34,7 +35,7 @@ pub(crate) fn narration(model: &Model, fallback: &str) -> Html {
     let sentence = pacing.sentence.clone().or_else(|| newest().map(|line| format::sentence(&line) + "."));
     html! {
         <p class="narration" data-resting={pacing.is_resting.to_string()}>
-            {skipped(pacing.skipped)}<span class="narrated">{sentence.as_deref().unwrap_or(fallback)}</span>
+            {skipped(pacing.skipped)}<span class="narrated">{chips::text(model, sentence.as_deref().unwrap_or(fallback))}</span>
         </p>
     }
 }

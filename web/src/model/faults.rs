@@ -1,6 +1,7 @@
 //! The list of active faults, derived from the view state. Each is listed once: cut links that split the cluster are
 //! one partition, not forty link faults.
 
+use quorate_core::membership::State;
 use std::time::Duration;
 
 use std::collections::BTreeSet;
@@ -186,10 +187,16 @@ fn side(group: &[NodeId]) -> String {
     group.iter().map(NodeId::as_str).collect::<Vec<_>>().join(" ")
 }
 
+/// Returns true if a node has handed over its data and stopped. That is no fault, and it no longer counts as a node.
+pub(crate) fn has_left(view: &ClusterView, node: &NodeView) -> bool {
+    let mut opinions = view.nodes.iter().flat_map(|other| &other.members).filter(|member| member.node == node.node);
+    node.process == ProcessState::Stopped && opinions.any(|member| member.state == State::Left)
+}
+
 /// Returns all active faults: processes first, then hosts, then the network.
 #[must_use]
 pub(crate) fn active(view: &ClusterView) -> Vec<Fault> {
-    let down = view.nodes.iter().filter(|node| node.process != ProcessState::Running);
+    let down = view.nodes.iter().filter(|node| node.process != ProcessState::Running && !has_left(view, node));
     let mut faults: Vec<_> = down
         .map(|node| Fault::Down { node: node.node.clone(), stopped: node.process == ProcessState::Stopped })
         .collect();

@@ -29,6 +29,10 @@ pub(crate) struct Focus {
     pub(crate) layers: Option<BTreeSet<String>>,
     /// The nodes that the drawing is about; empty leaves the choice to the drawing.
     pub(crate) nodes: Vec<NodeId>,
+    /// The nodes, clients and labels that the sentence of a demo's step is about.
+    pub(crate) subject: Vec<String>,
+    /// True in a demo, whose menus leave the rare faults to the sandbox.
+    pub(crate) has_short_menus: bool,
     /// The start of the demo step on display; `None` outside demos.
     pub(crate) step_start: Option<Time>,
     /// The kinds of traffic that a lesson is about; `None` shows all.

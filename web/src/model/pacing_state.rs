@@ -26,6 +26,8 @@ pub(crate) struct Pacing {
     /// N, R and W in effect, here and in the branch beside. Frames have no field for them.
     pub(crate) replication: Option<Replication>,
     pub(crate) replication_beside: Option<Replication>,
+    /// What each node has synced. Only an exercise reports it.
+    pub(crate) synced: Vec<quorate_sim::SyncedState>,
     /// The regions, if there are several.
     pub(crate) regions: Vec<RegionState>,
     pub(crate) regions_beside: Vec<RegionState>,

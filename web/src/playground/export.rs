@@ -31,7 +31,7 @@ pub(crate) fn draw(model: &Model, now: Time) -> DrawList {
     let mut list = DrawList::default();
     list.push(Shape::Rect(Point::new(0.0, 0.0), Point::new(WIDTH, HEIGHT)), Style::fill(Token::Stage));
     let drawing = catalog::drawing(model.stage).unwrap_or(&ring::DRAWING);
-    list.marks.extend((drawing.draw)(model, Size::new(WIDTH, STAGE_HEIGHT), now).list.marks);
+    list.marks.extend(drawing.sheet(model, Size::new(WIDTH, STAGE_HEIGHT), now).list.marks);
     let size = (WIDTH, HEIGHT - STAGE_HEIGHT - FOOT);
     let lanes = spacetime::canvas_content(model, &spacetime::lanes(model, size, now)).list;
     list.marks.extend(lanes.moved(Point::new(0.0, STAGE_HEIGHT)).marks);

@@ -14,6 +14,7 @@ pub mod msg;
 mod own_file;
 pub(crate) mod palette;
 pub mod panels;
+mod practice;
 mod progress;
 pub(crate) mod recovery;
 #[cfg(test)]

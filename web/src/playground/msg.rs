@@ -73,6 +73,8 @@ pub enum LessonMsg {
     Rehearsed(bool),
     /// Shows the next tip.
     Tip,
+    /// Skips to the next consequence.
+    Wait,
     /// Plays the stored solution.
     ShowMe,
     /// Restarts the lesson.

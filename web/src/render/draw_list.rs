@@ -66,21 +66,24 @@ macro_rules! tokens {
         #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
         pub enum Token {
             $($(#[$doc])* $name,)*
-            /// The colour of a node, by its index in the palette.
+            /// The colour of a value or a term, by its index in their palette.
+            Tint(u8),
+            /// The colour of an owner on the ring, by its index in their palette.
             Member(u8),
             /// Text on that colour.
             OnMember(u8),
         }
 
         impl Token {
-            /// Every token but the colours of nodes.
-            pub(crate) const ALL: [Self; 27] = [$(Self::$name),*];
+            /// Every token without an index.
+            pub(crate) const ALL: [Self; 22] = [$(Self::$name),*];
 
             /// Returns the CSS custom property that holds the colour.
             #[must_use]
             pub const fn property(self) -> &'static str {
                 match self {
                     $(Self::$name => $property,)*
+                    Self::Tint(index) => TINT_PROPERTIES[index as usize % TINT_PROPERTIES.len()],
                     Self::Member(index) => MEMBER_PROPERTIES[index as usize % MEMBER_PROPERTIES.len()],
                     Self::OnMember(0 | 5) => "--on-disc",
                     Self::OnMember(_) => "--on-member",
@@ -90,6 +93,7 @@ macro_rules! tokens {
     };
 }
 
+const TINT_PROPERTIES: [&str; Token::TINTS as usize] = ["--tint0", "--tint1", "--tint2", "--tint3", "--tint4"];
 const MEMBER_PROPERTIES: [&str; Token::MEMBER_COLOURS as usize] =
     ["--member0", "--member1", "--member2", "--member3", "--member4", "--member5", "--member6", "--member7"];
 
@@ -120,28 +124,18 @@ tokens! {
     Segment = "--segment",
     /// The adjacent band segment.
     SegmentAlternate = "--segment-alternate",
-    /// A client's operation: fill.
-    Client = "--client",
-    /// A client's operation: line.
-    ClientLine = "--client-line",
-    /// A replica write: fill.
-    Copy = "--copy",
-    /// A replica write: line. Also suspicion.
-    CopyLine = "--copy-line",
-    /// A hint: fill.
-    Hint = "--hint",
-    /// A hint: line.
-    HintLine = "--hint-line",
-    /// Repair and transfer: fill.
-    Repair = "--repair",
-    /// Repair and transfer: line.
-    RepairLine = "--repair-line",
+    /// Suspicion, or another state short of a fault: fill.
+    Warning = "--warning",
+    /// The same: line and text.
+    WarningLine = "--warning-line",
+    /// A member that is alive: fill.
+    Healthy = "--healthy",
+    /// The same: line and text.
+    HealthyLine = "--healthy-line",
     /// Gossip and probes.
     Gossip = "--gossip",
-    /// Lost, cut, dead.
+    /// A fault: lost, cut, dead.
     Lost = "--lost",
-    /// A quorum that is met.
-    Quorum = "--quorum",
     /// The outline of filled marks in the light theme.
     Outline = "--outline",
     /// Future events.
@@ -151,13 +145,15 @@ tokens! {
 }
 
 impl Token {
-    /// The number of colours for nodes.
+    /// The number of colours for values and terms.
+    pub(crate) const TINTS: u8 = 5;
+    /// The number of colours for owners.
     pub(crate) const MEMBER_COLOURS: u8 = 8;
 
     /// Returns every token.
     pub(crate) fn all() -> impl Iterator<Item = Self> {
         let members = (0..Self::MEMBER_COLOURS).flat_map(|index| [Self::Member(index), Self::OnMember(index)]);
-        Self::ALL.into_iter().chain(members)
+        Self::ALL.into_iter().chain((0..Self::TINTS).map(Self::Tint)).chain(members)
     }
 
     /// Returns whether text in this colour is drawn on a mark. Other text needs a halo in the background colour to stay

@@ -126,15 +126,18 @@ pub(crate) fn count<N: Display + PartialEq + From<u8>>(number: N, noun: &str) ->
     if number == N::from(1) { format!("1 {noun}") } else { format!("{number} {noun}s") }
 }
 
-/// Abbreviates a name to two or three characters: its trailing number, or else its beginning.
+/// Abbreviates a name to two or three characters: its trailing number, or else its beginning. The number keeps the
+/// name's initial, unless the name only says that it is a node.
 #[must_use]
-pub(crate) fn badge(name: &str) -> &str {
-    let end = |count: usize| name.char_indices().nth(count).map_or(name.len(), |(at, _)| at);
-    if end(2) == name.len() {
-        return name;
-    }
+pub(crate) fn badge(name: &str) -> String {
     let number = name.rsplit(|letter: char| !letter.is_ascii_digit()).next().unwrap_or_default();
-    if (1..=3).contains(&number.len()) { number } else { name.get(..end(2)).unwrap_or(name) }
+    let is_generic = name.starts_with("node") || name.starts_with("quorate");
+    match number.len() {
+        _ if name.chars().count() <= 2 => name.into(),
+        1..=2 if !is_generic => name.chars().take(1).chain(number.chars()).collect(),
+        1..=3 => number.into(),
+        _ => name.chars().take(2).collect(),
+    }
 }
 
 /// Returns the verb for a kind of operation.
@@ -210,6 +213,8 @@ mod tests {
             ("A1", "A1"),
             ("node-1", "1"),
             ("node-12", "12"),
+            ("eu-1", "e1"),
+            ("us-1", "u1"),
             ("db", "db"),
             ("paris", "pa"),
             ("n8081", "n8"),

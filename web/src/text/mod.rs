@@ -4,5 +4,6 @@
 pub(crate) mod describe;
 pub(crate) mod diff;
 pub(crate) mod format;
+pub(crate) mod mentions;
 pub(crate) mod narration;
 pub(crate) mod story;

@@ -44,7 +44,7 @@ pub(crate) fn actions(steps: &[Step], events: &[Event]) -> Option<String> {
     }
 }
 
-/// Describes the first link that a press changes, in one direction or both, and counts the others.
+/// Describes the links that a press changes.
 fn links(steps: &[Step]) -> Option<String> {
     let ends = steps.iter().filter_map(|step| match &step.action {
         Action::Link { from, to, .. } => Some((from.min(to), from.max(to))),
@@ -53,8 +53,15 @@ fn links(steps: &[Step]) -> Option<String> {
     let ends: Vec<_> = ends.collect();
     let arrow = if ends.get(1..)?.contains(&ends[0]) { "–" } else { " → " };
     let first = story::describe_action(&steps[0].action)?.replace(" → ", arrow);
-    let others = BTreeSet::from_iter(ends).len() - 1;
-    Some(if others > 0 { format!("{first}, and {others} more") } else { first })
+    let ends = BTreeSet::from_iter(ends);
+    let Action::Link { cut, .. } = steps[0].action else { return Some(first) };
+    let links: Vec<_> = ends.iter().map(|(one, other)| format!("{one}–{other}")).collect();
+    let links = if links.len() > 4 {
+        format::count(links.len(), "link")
+    } else {
+        format!("the links {}", format::list(&links))
+    };
+    Some(if ends.len() > 1 { format!("{links} were {}", if cut { "cut" } else { "healed" }) } else { first })
 }
 
 /// Describes an event. `instant` has all events of its time, and `world` is the state after them.

@@ -26,6 +26,7 @@ mod requests;
 mod run;
 mod strong;
 mod strong_view;
+pub(crate) mod synced;
 mod trace;
 mod view;
 

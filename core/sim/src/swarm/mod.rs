@@ -3,7 +3,7 @@
 
 pub(super) mod generate;
 pub(super) mod minimize;
-mod related;
+pub(super) mod related;
 pub(super) mod story;
 
 pub(super) use self::generate::{Disturbance, Kind};

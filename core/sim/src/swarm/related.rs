@@ -49,7 +49,8 @@ pub(super) fn are_related(one: &Action, other: &Action) -> bool {
 }
 
 /// Returns the nodes that an action concerns.
-pub(super) fn nodes_of(action: &Action) -> Vec<&NodeId> {
+#[must_use]
+pub fn nodes_of(action: &Action) -> Vec<&NodeId> {
     match action {
         Action::Client { node, .. }
         | Action::Crash { node, .. }

@@ -260,7 +260,7 @@ impl SimStore {
     }
 
     /// Returns the contents that would survive a crash now.
-    pub(super) fn durable_copy(&self) -> MemoryStore {
+    pub(crate) fn durable_copy(&self) -> MemoryStore {
         let mut copy = self.memory.clone();
         copy.crash();
         copy

@@ -337,6 +337,7 @@ fn status_routes_have_the_documented_format() {
     assert_eq!(page.header("content-type"), Some("text/html; charset=utf-8"));
     // The dashboard is the playground's document with a marked root element and another script.
     let playground = String::from_utf8(node.get("/playground").body).expect("text");
+    assert_eq!(node.get("/playground/").header("location"), Some("../playground"));
     let marked = playground.replacen("<html ", "<html data-live ", 1);
     assert_eq!(String::from_utf8(page.body), Ok(marked.replace("./quorate-web", "./dashboard")));
 }

@@ -8,7 +8,6 @@ use crate::dashboard::health::fetch::Fetched;
 use crate::dashboard::health::report::Report;
 use crate::dashboard::route::Route;
 use crate::platform::browser::value_of;
-use crate::render::draw_list::Token;
 
 /// The number of nodes above which the table has a filter, and lists problems first.
 const SHORT_TABLE_MAX: usize = 8;
@@ -69,7 +68,7 @@ fn row(report: &Report, row: &Row<'_>) -> Html {
     };
     html! {
         <tr key={row.name} data-node={row.name.to_owned()}>
-            <th scope="row">{node_link(report, row.name)}</th>
+            <th scope="row"><a class="member-link" href={Route::node(row.name).href()}>{row.name}</a></th>
             {for Column::of(report).skip(1).map(cell)}
         </tr>
     }
@@ -78,15 +77,4 @@ fn row(report: &Report, row: &Row<'_>) -> Html {
 /// Renders a value, or marks it as unknown.
 pub(super) fn known(text: Option<String>) -> Html {
     text.map_or_else(|| html! { <span class="muted is-unknown">{"unknown"}</span> }, Html::from)
-}
-
-/// Links to a node's details, with the colour that the drawings give it.
-pub(super) fn node_link(report: &Report, name: &str) -> Html {
-    let has_colours = report.nodes.len() <= usize::from(Token::MEMBER_COLOURS);
-    let index = report.nodes.keys().position(|node| node == name).filter(|_| has_colours);
-    html! {
-        <a class="member-link" data-colour={index.map(|index| index.to_string())} href={Route::node(name).href()}>
-            {name}
-        </a>
-    }
 }

@@ -13,6 +13,7 @@ use serde::Deserialize;
 use xxhash_rust::xxh64::xxh64;
 
 use super::checker::Property;
+use super::wrong_line::Occasion;
 use crate::model::StageView;
 use crate::model::syllabus::EXERCISES;
 
@@ -27,12 +28,17 @@ pub(crate) struct Exercise {
     /// The rule with the bug and without it, as lines of pseudocode.
     pub(crate) wrong: Vec<String>,
     pub(crate) right: Vec<String>,
+    /// The occasion on which a node executes that rule.
+    pub(crate) runs_on: Occasion,
     /// `property` in plain words.
     pub(crate) invariant: String,
     pub(crate) goal: String,
     pub(crate) tips: Vec<String>,
     pub(crate) explanation: String,
     pub(crate) view: StageView,
+    /// The layers that are drawn besides the default ones.
+    #[serde(default)]
+    pub(crate) show: Vec<String>,
     pub(crate) key: Key,
     /// The permitted actions, besides those on messages.
     pub(crate) tools: Vec<LessonTool>,

@@ -10,11 +10,14 @@ use super::checker::Property;
 use super::file::Exercise;
 use super::judge::{admit, judge};
 use super::protocol::{Request, Response, Submission};
+use super::replay::Replay;
 use crate::model::pacing::{self, Pacer};
 
 /// The state of the exercises' Worker.
 pub struct Homework {
     pacer: Pacer,
+    /// The same actions under the right rule, once a comparison was requested.
+    correct: Option<Pacer>,
     attempt: Option<Attempt>,
     outbox: Vec<Response>,
 }
@@ -33,10 +36,31 @@ struct Attempt {
 
 impl Default for Homework {
     fn default() -> Self {
-        let mut pacer = Pacer::new(&Setting { nodes: 1, ..Setting::default() });
-        pacer.request(Command::Pause.into());
-        Self { pacer, attempt: None, outbox: vec![Response::Ready] }
+        Self { pacer: idle_pacer(), correct: None, attempt: None, outbox: vec![Response::Ready] }
     }
+}
+
+fn idle_pacer() -> Pacer {
+    let mut pacer = Pacer::new(&Setting { nodes: 1, ..Setting::default() });
+    pacer.request(Command::Pause.into());
+    pacer
+}
+
+/// Brings a pacer to the start of a student's run.
+fn open(pacer: &mut Pacer, exercise: &Exercise, student: &str, has_bug: bool) {
+    pacer.take_turns(exercise.view, exercise.traffic.clone(), exercise.key.clone());
+    exercise.opening(student, has_bug).into_iter().for_each(|command| pacer.complete(command));
+    pacer.complete(Command::Watch(Some(exercise.key.clone())));
+}
+
+/// Applies steps whose times count from the pacer's present, and goes on to `end`.
+fn apply(pacer: &mut Pacer, steps: &[Step], end: Time) {
+    let begin = pacer.player().world().now();
+    for Step { at, action } in steps {
+        pacer.complete(Command::Seek(Time(begin.0 + at.0)));
+        pacer.complete(Command::Act(action.clone()));
+    }
+    pacer.complete(Command::Seek(Time(begin.0 + end.0)));
 }
 
 impl Homework {
@@ -64,8 +88,7 @@ impl Homework {
                 self.replay(&submission);
                 self.pacer.request(Command::Play.into());
             }
-            Request::Wait => self.pacer.wait(),
-            Request::Step => self.pacer.step(),
+            Request::Compare => self.correct = self.under_the_right_rule(),
             Request::Grade(submission) => self.outbox.push(Response::Graded(judge(&submission))),
         }
         self.check();
@@ -81,6 +104,13 @@ impl Homework {
     pub fn response(&mut self) -> Vec<Response> {
         let update = self.pacer.response().filter(|_| self.attempt.is_some());
         self.report();
+        if let Some(correct) = &mut self.correct {
+            let now = self.pacer.player().world().now();
+            if correct.player().world().now() != now {
+                correct.complete(Command::Seek(now));
+            }
+            self.outbox.extend(correct.response().map(Box::new).map(Response::Correct));
+        }
         // A frame precedes its verdict.
         update.map(Box::new).map(Response::Pacer).into_iter().chain(self.outbox.drain(..)).collect()
     }
@@ -98,9 +128,7 @@ impl Homework {
     fn start(&mut self, id: &str, student: String) {
         let Some(exercise) = Exercise::find(id) else { return };
         self.withdraw_verdict();
-        self.pacer.take_turns(exercise.view, exercise.traffic.clone());
-        exercise.opening(&student, true).into_iter().for_each(|command| self.pacer.complete(command));
-        self.pacer.complete(Command::Watch(Some(exercise.key.clone())));
+        open(&mut self.pacer, exercise, &student, true);
         let (begin, prepared) = (self.player().world().now(), self.player().applied().len());
         self.attempt = Some(Attempt {
             exercise,
@@ -116,13 +144,18 @@ impl Homework {
     fn replay(&mut self, submission: &Submission) {
         self.start(&submission.exercise, submission.student.clone());
         if admit(submission).is_ok() {
-            let begin = self.player().world().now();
-            for Step { at, action } in submission.steps.clone() {
-                self.pacer.complete(Command::Seek(Time(begin.0 + at.0)));
-                self.pacer.complete(Command::Act(action));
-            }
-            self.pacer.complete(Command::Seek(Time(begin.0 + submission.end.0)));
+            apply(&mut self.pacer, &submission.steps, submission.end);
         }
+    }
+
+    fn under_the_right_rule(&self) -> Option<Pacer> {
+        let submission = self.submission()?;
+        let exercise = admit(&submission).ok()?;
+        let correct = Replay::new(exercise, &submission, Some(&Replay::new(exercise, &submission, None)));
+        let mut pacer = idle_pacer();
+        open(&mut pacer, exercise, &submission.student, false);
+        apply(&mut pacer, &correct.taken, submission.end);
+        Some(pacer)
     }
 
     /// Returns the student's actions so far, without the hash of the run.
@@ -163,6 +196,7 @@ impl Homework {
     }
 
     fn withdraw_verdict(&mut self) {
+        self.correct = None;
         let Some(attempt) = &mut self.attempt else { return };
         attempt.checked_at = None;
         if std::mem::take(&mut attempt.is_judged) {

@@ -11,6 +11,7 @@ mod protocol;
 mod replay;
 #[cfg(test)]
 mod tests;
+mod wrong_line;
 
 pub(crate) use file::Exercise;
 pub use homework::Homework;

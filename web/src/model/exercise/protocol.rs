@@ -27,10 +27,8 @@ pub enum Request {
     Replay(Submission),
     /// Continues an attempt from its end.
     Resume(Submission),
-    /// Plays on to the next consequence, such as a timeout.
-    Wait,
-    /// Pauses just after the next message is sent or delivered.
-    Step,
+    /// Follows the run on display with the same actions under the right rule.
+    Compare,
     /// Judges a submission without showing it.
     Grade(Submission),
 }
@@ -48,6 +46,8 @@ pub enum Response {
     Ready,
     /// An update of the run on display.
     Pacer(Box<pacing::Response>),
+    /// An update of the run under the right rule, at the same time.
+    Correct(Box<pacing::Response>),
     /// The verdict on the run on display, and the time from which the student acted. `None` withdraws it.
     Judged(Option<Box<(Submission, Verdict, Time)>>),
     /// The actions so far, after each action and at the end of each turn.

@@ -16,6 +16,8 @@ pub(super) struct Replay {
     pub(super) world: World,
     pub(super) begin: Time,
     pub(super) steps: Vec<Step>,
+    /// The steps that took effect, with the IDs that their messages have in this replay.
+    pub(super) taken: Vec<Step>,
     /// The number of events before each step.
     pub(super) events_before: Vec<usize>,
     /// The events since `begin`.
@@ -37,6 +39,7 @@ impl Replay {
             begin: world.now(),
             world,
             steps,
+            taken: Vec::new(),
             events_before: Vec::new(),
             events: Vec::new(),
             applied: Vec::new(),
@@ -44,12 +47,13 @@ impl Replay {
         for step in &submission.steps {
             replay.run_until(step.at);
             replay.events_before.push(replay.events.len());
-            if let (&Action::Message { sending, fault }, Some(buggy)) = (&step.action, buggy) {
-                let Some(sending) = replay.counterpart(buggy, sending) else { continue };
-                replay.world.apply(&Action::Message { sending, fault });
-            } else {
-                replay.world.apply(&step.action);
+            let mut action = step.action.clone();
+            if let (Action::Message { sending, .. }, Some(buggy)) = (&mut action, buggy) {
+                let Some(own) = replay.counterpart(buggy, *sending) else { continue };
+                *sending = own;
             }
+            replay.world.apply(&action);
+            replay.taken.push(Step { at: step.at, action });
         }
         replay.run_until(submission.end);
         replay

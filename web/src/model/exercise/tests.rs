@@ -5,21 +5,23 @@ use std::time::Duration;
 
 use quorate_core::event::{EventKind, MessageKind};
 use quorate_core::time::Time;
-use quorate_core::view::Endpoint;
+use quorate_core::view::{Endpoint, OutcomeView, RaftRole};
 use quorate_sim::player::Command;
-use quorate_sim::{Action, ClientOperation, ConsistencyOptions, MessageFault, StrongOperation};
+use quorate_sim::{Action, ClientOperation, ConsistencyOptions, MessageFault, StrongOperation, SyncedState};
 
 use super::judge::{STEPS_MAX, judge};
 use super::replay::Replay;
 use super::{Exercise, Homework, Rejection, Request, Response, Submission, Verdict};
 use crate::fixture::{key, node};
 use crate::model::fault_tools::Tool;
-use crate::model::{Pacing, faults, pacing};
+use crate::model::{Model, Pacing, faults, pacing};
 
 struct Student {
     exercise: &'static Exercise,
     homework: Homework,
     pacing: Pacing,
+    /// What the page shows, under the wrong rule and under the right one.
+    models: [Model; 2],
     /// The narration since the last action.
     story: String,
     judged: Option<Box<(Submission, Verdict, Time)>>,
@@ -28,8 +30,8 @@ struct Student {
 impl Student {
     fn new(id: &str, number: usize) -> Self {
         let exercise = Exercise::find(id).expect(id);
-        let (homework, pacing, story, judged) = Default::default();
-        let mut student = Self { exercise, homework, pacing, story, judged };
+        let (homework, pacing, models, story, judged) = Default::default();
+        let mut student = Self { exercise, homework, pacing, models, story, judged };
         student.send(Request::Start { exercise: id.into(), student: format!("s{number}") });
         student.send(Command::Play);
         student
@@ -41,14 +43,19 @@ impl Student {
             self.homework.turn(Duration::from_millis(100), || false);
             for response in self.homework.response() {
                 match response {
-                    Response::Pacer(response) => self.pacing = response.pacing,
+                    Response::Pacer(response) => {
+                        self.pacing = response.pacing;
+                        self.models[0].absorb(response.update, 0.0);
+                    }
+                    Response::Correct(response) => self.models[1].absorb(response.update, 0.0),
                     Response::Judged(judged) => self.judged = judged,
                     _ => {}
                 }
             }
             let sentence = self.pacing.sentence.as_deref().filter(|sentence| !self.story.ends_with(sentence));
             self.story.extend(sentence);
-            if self.pacing.is_resting || !self.homework.player().playback().playing {
+            let player = self.homework.player();
+            if !player.is_fast_forwarding() && (self.pacing.is_resting || !player.playback().playing) {
                 return;
             }
         }
@@ -72,8 +79,8 @@ impl Student {
 
     fn press(&mut self, press: &str) {
         let actions = match press.split(' ').collect::<Vec<_>>()[..] {
-            ["Wait"] => return self.send(Request::Wait),
-            ["Step"] => return self.send(Request::Step),
+            ["Wait"] => return self.send(pacing::Request::Wait),
+            ["Step"] => return self.send(pacing::Request::Step),
             ["Pause"] => return self.send(Command::Pause),
             ["Play"] => return self.send(Command::Play),
             [client, "reads", "via", via] => vec![self.request(client, None, via)],
@@ -128,6 +135,69 @@ fn the_reference_solutions_pass_for_every_student() {
         let Some(Ok(evidence)) = verdict else { panic!("{id}, student {number}: {verdict:?}") };
         let names_both = [", but ", ", and missed"].iter().any(|link| evidence.sentence.contains(link));
         assert!(names_both && evidence.sentence.contains('“'), "{id}: {}", evidence.sentence);
+    }
+}
+
+#[test]
+fn the_textbook_double_vote_works_for_every_student() {
+    let first_leader = "Cut link B C; Pause; Elect B; Step until B sent A Raft log entries";
+    let second_leader = "Cut link A B; Play; Crash A; Restart A; Elect C";
+    for number in 0..8 {
+        let mut student = Student::new("double-vote", number);
+        student.follow(first_leader);
+        assert!(student.story.contains("B sent A Raft log entries"), "Step stops at the no-op: {}", student.story);
+        student.follow(second_leader);
+        let group = student.models[0].view.strong.as_ref().expect("a group");
+        let leaders = group.members.iter().filter(|member| member.role == RaftRole::Leader && member.term == 2);
+        assert_eq!(leaders.count(), 2, "student {number}: {}", student.story);
+    }
+}
+
+#[test]
+fn the_disk_lacks_what_the_wrong_rule_has_not_synced() {
+    let mut student = Student::new("no-fsync", 0);
+    student.follow("alice writes tea via A");
+    let on_disk = |disk: &SyncedState| disk.versions.iter().filter_map(|version| version.value.clone()).collect();
+    assert_eq!(student.pacing.synced.iter().map(on_disk).collect::<Vec<String>>(), ["milk", "milk"]);
+    for (id, has_vote) in [("double-vote", false), ("stale-leader", true)] {
+        let mut student = Student::new(id, 0);
+        student.follow("Elect B");
+        assert!(student.pacing.synced.iter().all(|disk| disk.has_vote == has_vote), "{id}");
+    }
+}
+
+#[test]
+fn the_wrong_line_is_reported_when_it_runs() {
+    for (id, presses, runner) in [
+        ("early-ack", "alice writes tea via A", Some("A")),
+        ("early-ack", "alice reads via A", None),
+        ("first-response", "bob reads via C", Some("C")),
+        ("first-response", "bob reads via C; Crash A", None),
+        ("no-fsync", "alice writes tea via A", Some("B")),
+        ("double-vote", "Cut link B C; Elect B", Some("A")),
+        ("stale-leader", "bob reads via A", Some("A")),
+    ] {
+        let mut student = Student::new(id, 0);
+        student.follow(presses);
+        let latest = student.exercise.runs_on.latest(&student.models[0]);
+        assert_eq!(latest.map(|(node, _)| node.as_str()), runner, "{id}: {presses}");
+    }
+}
+
+#[test]
+fn the_run_under_the_right_rule_follows_the_replay() {
+    let mut student = Student::new("early-ack", 0);
+    student.follow("Partition A; alice writes tea via A; Lose disk A").expect("a verdict").expect("a solution");
+    let (end, begin) = (student.homework.player().world().now(), student.judged.as_ref().expect("judged").2);
+    student.send(Request::Compare);
+    for (at, acknowledged) in [(begin, [false, false]), (end, [true, false])] {
+        student.send(Command::Seek(at));
+        let has_tea = |model: &Model| {
+            let mut operations = model.view.operations.iter();
+            operations.any(|write| write.value.as_deref() == Some("tea") && write.outcome == Some(OutcomeView::Written))
+        };
+        assert_eq!(student.models[1].playback.now, at);
+        assert_eq!(student.models.each_ref().map(has_tea), acknowledged);
     }
 }
 

@@ -1,6 +1,10 @@
 //! Plays a run from one sentence to the next: in slow motion if that is near, and otherwise by skipping the wait once
 //! the current sentence has been read.
 
+use quorate_core::id::Key;
+use quorate_core::id::NodeId;
+use quorate_sim::{node_name, nodes_of};
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use quorate_core::event::{Event, MessageKind};
@@ -44,6 +48,8 @@ pub struct Pacer {
     view: StageView,
     /// The traffic that an exercise is about; `None` in other runs.
     exercise: Option<Vec<Traffic>>,
+    /// The key whose synced state is reported.
+    synced_key: Option<Key>,
     is_held: bool,
     /// The narrator as of the current sentence; the lookahead's is further on.
     narrator: Option<Narrator>,
@@ -64,6 +70,7 @@ impl Pacer {
             regions: Default::default(),
             view: StageView::default(),
             exercise: None,
+            synced_key: None,
             is_held: false,
             narrator: None,
             lookahead: None,
@@ -92,6 +99,8 @@ impl Pacer {
             Request::Auto => self.reset(true),
             Request::Hold(is_held) => self.is_held = is_held,
             Request::View(view) => (self.view, self.lookahead) = (view, None),
+            Request::Wait => self.wait(),
+            Request::Step => self.step(),
         }
         if self.pacing.is_auto {
             // The drawings choose their level of detail by the player's speed.
@@ -146,6 +155,7 @@ impl Pacer {
                 is_resting,
                 replication: Some(self.player.world().replication()),
                 replication_beside: self.player.world_beside().map(World::replication),
+                synced: self.synced_key.iter().flat_map(|key| self.player.world().synced(key)).collect(),
                 regions: self.regions[0].clone(),
                 regions_beside: self.regions[1].clone(),
                 ..self.pacing.clone()
@@ -154,8 +164,8 @@ impl Pacer {
     }
 
     /// Paces an exercise: time pauses after the immediate consequences of an action, so nothing needs timing.
-    pub(crate) fn take_turns(&mut self, view: StageView, traffic: Vec<Traffic>) {
-        (self.view, self.exercise) = (view, Some(traffic));
+    pub(crate) fn take_turns(&mut self, view: StageView, traffic: Vec<Traffic>, key: Key) {
+        (self.view, self.exercise, self.synced_key) = (view, Some(traffic), Some(key));
     }
 
     /// Returns true if time is paused until the next request.
@@ -173,15 +183,17 @@ impl Pacer {
     }
 
     /// Plays on to the next consequence.
-    pub(crate) fn wait(&mut self) {
+    fn wait(&mut self) {
         self.command(Command::Play);
         let mut lookahead = self.look_ahead(0);
         (lookahead.is_waiting, self.pacing.is_resting) = (true, false);
+        // The current sentence needs no more time to be read.
+        self.shown_for = SHOWN_MAX;
         self.lookahead = Some(lookahead);
     }
 
     /// Pauses just after the next message is sent, delivered or lost.
-    pub(crate) fn step(&mut self) {
+    fn step(&mut self) {
         let (now, mut preview, mut found) = (self.player.world().now(), self.player.preview(), Vec::new());
         let is_shown = |kind| kind != MessageKind::Membership && traffic::is_followed(kind, self.view);
         let is_followed = |event: &Event| event.at > now && event.kind.message().is_some_and(is_shown);
@@ -219,10 +231,28 @@ impl Pacer {
             Command::Speed(_) => self.reset(false),
             _ => self.reset(self.pacing.is_auto),
         }
+        if let Command::Change(setting) = &command {
+            self.pacing.sentence = self.note_on_missing_nodes(setting.nodes);
+        }
         self.player.command(command);
         if refused.is_some() {
             self.pacing.sentence = Some(BUG_REFUSED.into());
         }
+    }
+
+    /// Says which actions lose their effect in a cluster that starts with this many nodes.
+    fn note_on_missing_nodes(&self, mut count: u8) -> Option<String> {
+        let mut missing = BTreeSet::new();
+        let mut lost = 0;
+        for step in &self.player.schedule().steps {
+            count = count.saturating_add(step.action.adds_node().into());
+            let is_missing = |node: &&NodeId| (0..count).all(|index| node_name(index) != **node);
+            let nodes: Vec<_> = nodes_of(&step.action).into_iter().filter(is_missing).collect();
+            lost += usize::from(!nodes.is_empty());
+            missing.extend(nodes);
+        }
+        let (actions, nodes) = (format::count(lost, "action"), format::list(&Vec::from_iter(missing)));
+        (lost > 0).then(|| format!("This cluster lacks {nodes}, so it skips {actions}. Undo restores the earlier one."))
     }
 
     fn act(&mut self, mut actions: Vec<Action>) {

@@ -21,6 +21,10 @@ pub enum Request {
     Hold(bool),
     /// Names the view on the stage, which decides how much detail is narrated.
     View(StageView),
+    /// Plays on to the next consequence, such as a timeout.
+    Wait,
+    /// Pauses just after the next message is sent or delivered.
+    Step,
 }
 
 impl Request {

@@ -134,7 +134,7 @@ fn a_press_of_several_steps_is_one_true_sentence() {
     let way = |from, to, cut| crate::model::faults::link(&node(from), &node(to), cut, 0);
     for (press, sentence) in [
         (vec![way("A", "B", true), way("B", "A", true)], "Link A–B cut."),
-        (vec![way("A", "B", false), way("A", "C", false)], "Link A → B healed, and 1 more."),
+        (vec![way("A", "B", false), way("A", "C", false)], "The links A–B and A–C were healed."),
         (vec![isolate("C"), way("A", "B", false)], "A partition separates C from the other nodes."),
     ] {
         let mut viewer = Viewer::new(1, 3);

@@ -115,6 +115,10 @@ impl App {
                 self.remark = None;
                 self.hold(false, Command::Play);
             }
+            Shortcut::Step if self.lesson().is_some() => {
+                self.hold(true, Command::Pause);
+                self.send(Request::Step);
+            }
             Shortcut::Step => self.hold(true, Command::Step),
             Shortcut::StepBack => {
                 let before = self.model.borrow().moment_before();

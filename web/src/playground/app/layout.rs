@@ -21,6 +21,7 @@ use crate::playground::panels::header::Header;
 use crate::playground::panels::lesson;
 use crate::playground::panels::playback::buttons::Transport;
 use crate::playground::panels::props::PanelProps;
+use crate::playground::practice;
 use crate::views::common::props::StageProps;
 use crate::views::spacetime::pane::LanesPane;
 
@@ -28,17 +29,15 @@ impl App {
     pub(super) fn frame(&self, panel: &PanelProps, course: Option<&Course>) -> Html {
         let (model, dispatch) = (self.model.borrow(), &panel.dispatch);
         let (title, header, sentence) = if let Some(course) = course {
-            (course.handout.title.as_str(), lesson::header(course, dispatch), lesson::text(course, dispatch))
+            (course.handout.title.as_str(), lesson::header(course, dispatch), lesson::text(course, &model, dispatch))
         } else {
             let header = html! { <Header snapshot={panel.snapshot.clone()} dispatch={dispatch} /> };
             let sentence = html! { <div class="sentence">{self.narration(None)}</div> };
             (if model.is_real { "Recording" } else { "Sandbox" }, header, sentence)
         };
-        let navigation = html! {
-            <div class="frame-navigation">
-                <Transport ..panel.clone() />
-                {course.map(|course| lesson::navigation(course, dispatch))}
-            </div>
+        let navigation = match course {
+            Some(course) => lesson::navigation(course, &model, dispatch),
+            None => html! { <div class="frame-navigation"><Transport ..panel.clone() /></div> },
         };
         let on_theme = dispatch.reform(|()| Msg::Shortcut(Shortcut::Theme));
         let on_lessons = dispatch.reform(|event: MouseEvent| {
@@ -95,7 +94,7 @@ impl App {
                 {layer_menu::with_views(&model, &dispatch.reform(Msg::View))}
             }
             if let Some(course) = course {
-                <div class="lesson-status">{self.narration(Some(course))}{lesson::feedback(course)}</div>
+                {practice::status(&model, self.narration(Some(course)), lesson::feedback(course))}
                 {lesson::tools(course, &model, dispatch)}
             }
             if is_sandbox { {cluster::menu(&model, panel)} }

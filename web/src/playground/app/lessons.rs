@@ -57,6 +57,10 @@ impl App {
             }
             LessonMsg::Leave => self.leave_lesson(),
             LessonMsg::Tip => self.course.iter_mut().for_each(Course::reveal_tip),
+            LessonMsg::Wait => {
+                self.hold(false, Command::Play);
+                self.send(Request::Wait);
+            }
             LessonMsg::ShowMe => self.try_lesson(ActionSource::Shown),
             LessonMsg::Again => self.try_lesson(ActionSource::Own),
             LessonMsg::Bet(choice) => self.quiz(choice),

@@ -39,6 +39,9 @@ pub struct Demo {
     /// Its rule and what follows from it, for the last screen.
     #[serde(default)]
     pub(crate) takeaways: Vec<String>,
+    /// The numbers of the steps whose drawings the handout prints, the decisive one first; all if there is none.
+    #[serde(default)]
+    pub(crate) figures: Vec<usize>,
     /// The ids of the lessons that practise its subject.
     #[serde(default)]
     pub(crate) lessons: Vec<String>,
@@ -80,6 +83,9 @@ pub(crate) struct Step {
     run: Vec<Value>,
     /// Its sentence.
     pub(crate) say: String,
+    /// The nodes, clients and labels that the sentence is about. They may be facts.
+    #[serde(default)]
+    pub(crate) subject: Vec<String>,
     /// The comparisons that make the sentence true.
     #[serde(default)]
     pub(crate) check: Vec<String>,
@@ -132,6 +138,9 @@ impl Demo {
         }
         if let Some(id) = demo.lessons.iter().find(|id| lessons::all().all(|lesson| lesson.id != *id)) {
             return Err(format!("`lessons`: there is no lesson `{id}`; use the id from a lesson's address"));
+        }
+        if let Some(number) = demo.figures.iter().find(|number| !(1..=demo.steps.len()).contains(number)) {
+            return Err(format!("`figures`: there is no step {number}"));
         }
         demo.scene(0, &Positions::new())?;
         Ok(demo)

@@ -28,6 +28,9 @@ pub fn advice(demo: &Demo) -> Result<Vec<String>, String> {
         let shown = step.sentences().chain(&step.task).chain(question.map(|question| &question.explanation));
         early.extend(shown.flat_map(|text| unknown_terms(text, demo, &known)));
         early.iter().for_each(|term| note(&format!("“{term}” is used before it is introduced in bold")));
+        if step.subject.is_empty() {
+            note("it names no `subject`");
+        }
         let has_action = step.task.is_some() || !step.controls.is_empty();
         passive = if has_action || question.is_some() { 0 } else { passive + 1 };
         if passive >= 3 {
@@ -71,13 +74,14 @@ mod tests {
     fn each_departure_is_reported_at_its_step() {
         const QUESTION: &str = r#""question": {"text": "?", "choices": ["a", "b"], "correct": 0, "explanation": ""}"#;
         let file = format!(
-            r#"{{"title": "T", "terms": {{"log": "", "log entry": ""}}, "steps": [{{"view": "ring", "say": "Hi {{log}}"}},
-            {{"view": "ring", "say": "A **log entry**"}}, {{"view": "ring", "say": "**Logs**", "check": ["1 < 2"], {QUESTION}}}]}}"#
+            r#"{{"title": "T", "terms": {{"log": "", "log entry": ""}}, "steps": [{{"view": "ring", "subject": ["A"], "say": "Hi {{log}}"}},
+            {{"view": "ring", "subject": ["A"], "say": "A **log entry**"}}, {{"view": "ring", "subject": ["A"], "say": "**Logs**", "check": ["1 < 2"], {QUESTION}}}]}}"#
         );
         for (good, bad, expected) in [
             ("Hi", "Logs.", "step 1: “log” is used before"),
             ("?", "Which log?", "step 3: “log” is used before"),
             ("A ", "**log** ", "step 2: it introduces several"),
+            (r#""subject": ["A"], "say": "Hi"#, r#""say": "Hi"#, "step 1: it names no `subject`"),
             (QUESTION, r#""run": []"#, "step 3: the viewer has only watched"),
             (r#""1 < 2""#, "", "step 3: a question needs a `check`"),
         ] {

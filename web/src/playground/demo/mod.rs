@@ -18,4 +18,6 @@ pub mod rehearsal;
 pub(crate) mod sentence;
 pub(crate) mod session;
 pub(crate) mod source;
+#[cfg(test)]
+mod thumbnails;
 pub(crate) mod url;

@@ -66,6 +66,8 @@ pub(crate) struct Presenter {
     /// The number of the latest cue that was sent.
     cue: u32,
     trees: Option<TreePair>,
+    /// True if the step is shown for a question about the next one, which may concern any part of it.
+    pub(crate) is_asking: bool,
 }
 
 impl Presenter {
@@ -81,6 +83,7 @@ impl Presenter {
             phase: Phase::Still,
             cue: 0,
             trees: None,
+            is_asking: false,
         }
     }
 
@@ -121,6 +124,7 @@ impl Presenter {
     /// Leaves the script at the displayed time, until the next call of `go`.
     pub(crate) fn fork(&mut self, model: &mut Model) {
         (self.phase, model.focus.step_start) = (Phase::Forked, None);
+        model.focus.subject.clear();
     }
 
     /// Makes up for a time in which the animation was held.
@@ -240,13 +244,20 @@ impl Presenter {
         (model.stage, model.topic) = (step.view, step.key.clone());
         model.focus =
             Focus { layers: step.show.clone(), nodes: step.nodes.clone(), step_start: Some(start), ..Focus::default() };
+        model.focus.has_short_menus = true;
         model.focus.annotations = step.annotations.clone();
         let trees = merkle::wanted(model);
         if trees != self.trees {
             self.trees.clone_from(&trees);
             return vec![Command::WatchTrees(trees), self.next_cue(index)];
         }
+        let subject = sentence::subject(&step.subject, &self.facts(model));
         (self.caption, self.end) = (self.compose(model, progress), Some(end));
+        match subject {
+            Ok(_) if self.is_asking => {}
+            Ok(subject) => model.focus.subject = subject,
+            Err(cause) => self.caption.problem = Some(format!("`subject`: {cause}")),
+        }
         let from = animate_ms.map_or(start, |ms| start.max(Time(end.0.saturating_sub(ms.saturating_mul(1_000_000)))));
         self.animation = (from < end).then(|| Animation::of(model, from, end));
         if animate && from < end {

@@ -17,6 +17,7 @@ use crate::render::text_box::layout_problems;
 use crate::views::catalog;
 use crate::views::common::drawing::{Facts, Size};
 use crate::views::common::sheet::Sheet;
+use crate::views::common::subject;
 use crate::views::stage::scale::{NARROW_MIN, WIDE_MIN};
 
 /// The canvas of a demo on each screen that it must fit, and the smallest font there.
@@ -88,7 +89,7 @@ impl Rehearsal {
     #[must_use]
     pub fn sheet(&self, size: Size) -> Sheet {
         let drawing = catalog::drawing(self.model.stage).expect("a step has a drawing");
-        (drawing.draw)(&self.model, size, self.model.playback.now)
+        drawing.sheet(&self.model, size, self.model.playback.now)
     }
 
     /// Returns every distinct combination of the controls that a step offers.
@@ -110,7 +111,11 @@ impl Rehearsal {
     pub(crate) fn problems(&self) -> Vec<String> {
         let mut problems = Vec::from_iter(self.presenter.caption().problem.clone());
         for (screen, size, font_min) in SCREENS {
-            let found = layout_problems(&self.sheet(size).list, size.width, size.height, font_min);
+            let sheet = self.sheet(size);
+            let mut found = layout_problems(&sheet.list, size.width, size.height, font_min);
+            found.extend(
+                subject::missing(&sheet, &self.model).iter().map(|name| format!("the subject “{name}” is not drawn")),
+            );
             problems.extend(found.into_iter().map(|problem| format!("on a {screen}, {problem}")));
         }
         let Some(scene) = self.presenter.scene() else { return problems };

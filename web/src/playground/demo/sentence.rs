@@ -56,6 +56,19 @@ pub(super) fn entry<'a>(term: &str, terms: &'a BTreeMap<String, String>) -> Opti
     find(term).or_else(|| find(term.strip_suffix('s')?))
 }
 
+/// Fills in the facts of a subject. A fact that lists several nodes stands for each of them.
+pub(super) fn subject(names: &[String], facts: &Facts) -> Result<Vec<String>, String> {
+    let mut subject = Vec::new();
+    for name in names {
+        if name.starts_with('{') {
+            subject.extend(fill(name, facts)?.replace(" and ", ", ").split(", ").map(String::from));
+        } else {
+            subject.push(name.clone());
+        }
+    }
+    Ok(subject)
+}
+
 fn fill(text: &str, facts: &Facts) -> Result<String, String> {
     let (mut filled, mut rest) = (String::new(), text);
     while let Some((before, (name, after))) =

@@ -10,12 +10,15 @@ use yew::Callback;
 use crate::components::shortcuts::Shortcut;
 use crate::model::exercise::link::{parameter, student_id};
 use crate::model::exercise::{Exercise, Rejection, Request, Response, Submission, Verdict};
+use crate::model::focus::Focus;
 use crate::model::syllabus::Kind;
 use crate::model::{Model, Selection, Snapshot, pacing};
 use crate::platform::browser::{self, now_ms, show_address};
 use crate::platform::worker::{self, Link};
 use crate::playground::demo::session::{REFRESH_MS, turn_to};
+use crate::playground::practice::Control;
 use crate::playground::progress::{self, SOLUTION_PREFIX, STUDENT_KEY};
+use crate::views::catalog;
 use crate::views::common::msg::ViewMsg;
 
 const WORKER_FAILED: &str = "The simulator could not load, or has stopped. Reload the page to continue.";
@@ -39,10 +42,8 @@ pub(crate) enum Msg {
     Typed(String),
     /// Leaves the task, with the typed student ID (true) or for practice.
     Start(bool),
-    StartOver,
     ShowTask,
-    Tip,
-    Wait,
+    Control(Control),
     /// Starts or ends the replay of a judged run.
     Replay(bool),
     /// False if the browser has refused.
@@ -62,6 +63,8 @@ pub(super) struct Attempt {
     pub(super) is_copied: bool,
     pub(super) tips: usize,
     pub(super) snapshot: Snapshot,
+    /// The same actions under the right rule, during a replay.
+    pub(super) correct: Snapshot,
     pub(super) dispatch: Callback<Msg>,
     /// The start of the run, and the time of its verdict.
     span: (Time, Time),
@@ -73,9 +76,6 @@ impl Attempt {
     /// Starts the Worker at once, so that it loads while the student reads the task.
     pub(super) fn open(exercise: &'static Exercise, fragment: &str, dispatch: Callback<Msg>) -> Self {
         let receive = dispatch.reform(Msg::Response);
-        let mut model = Model::default();
-        (model.stage, model.topic) = (exercise.view, Some(exercise.key.clone()));
-        (model.focus.traffic, model.focus.is_strong) = (Some(exercise.traffic.clone()), exercise.setting.strong);
         let mut attempt = Self {
             exercise,
             screen: Screen::Task,
@@ -85,7 +85,8 @@ impl Attempt {
             verdict: None,
             is_copied: false,
             tips: 0,
-            snapshot: Snapshot { model: Rc::new(model.into()), revision: 0 },
+            snapshot: blank(exercise),
+            correct: blank(exercise),
             dispatch,
             span: Default::default(),
             worker: Link::open(worker::HOMEWORK, move |response| receive.emit(response)).ok(),
@@ -129,22 +130,27 @@ impl Attempt {
             Msg::Response(Some(response)) => return self.receive(*response),
             Msg::Response(None) => self.screen = Screen::Failed(WORKER_FAILED.into()),
             Msg::View(msg) => self.touch(msg),
-            Msg::Shortcut(Shortcut::PlayOrPause) => self.send(if is_playing { Command::Pause } else { Command::Play }),
-            Msg::Shortcut(Shortcut::Step) => self.send(Request::Step),
-            Msg::Shortcut(Shortcut::Undo) if self.may_act() => self.send(pacing::Request::Undo),
+            Msg::Control(Control::PlayOrPause) | Msg::Shortcut(Shortcut::PlayOrPause) => {
+                self.send(if is_playing { Command::Pause } else { Command::Play });
+            }
+            Msg::Control(Control::Step) | Msg::Shortcut(Shortcut::Step) => self.send(pacing::Request::Step),
+            Msg::Control(Control::Undo) | Msg::Shortcut(Shortcut::Undo) if self.may_act() => {
+                self.send(pacing::Request::Undo);
+            }
             Msg::Shortcut(Shortcut::Escape) => self.touch(ViewMsg::Inspect(Selection::Nothing)),
-            Msg::Shortcut(_) => {}
+            Msg::Shortcut(_) | Msg::Control(Control::Undo) => {}
             Msg::Typed(text) => self.typed = text,
             Msg::Start(has_id) => self.leave_task(has_id),
-            Msg::StartOver => self.start(self.student.clone().unwrap_or_default()),
+            Msg::Control(Control::StartOver) => self.start(self.student.clone().unwrap_or_default()),
             Msg::ShowTask => self.show(Screen::Task),
-            Msg::Tip => self.tips = self.exercise.tips.len().min(self.tips + 1),
-            Msg::Wait => self.send(Request::Wait),
+            Msg::Control(Control::Tip) => self.tips = self.exercise.tips.len().min(self.tips + 1),
+            Msg::Control(Control::Wait) => self.send(pacing::Request::Wait),
             Msg::Replay(is_on) => self.replay(is_on),
             Msg::Copied(is_copied) => self.is_copied = is_copied,
             Msg::Refresh => self.refresh = None,
         }
         self.snapshot.revision += 1;
+        self.correct.revision += 1;
         true
     }
 
@@ -181,6 +187,11 @@ impl Attempt {
     fn replay(&mut self, is_on: bool) {
         let [begin, end] = [self.span.0, self.span.1].map(Command::Seek);
         let commands = if is_on { [begin, Command::Play] } else { [Command::Pause, end] };
+        // The comparison takes the actions so far, so it precedes the seek.
+        if is_on {
+            *self.correct.model.borrow_mut() = blank(self.exercise).model.take();
+            self.send(Request::Compare);
+        }
         commands.into_iter().for_each(|command| self.send(command));
         self.show(if is_on { Screen::Replay } else { Screen::Run });
     }
@@ -188,6 +199,11 @@ impl Attempt {
     fn receive(&mut self, response: Response) -> bool {
         match response {
             Response::Pacer(response) => self.absorb(*response),
+            Response::Correct(response) => {
+                let mut model = self.correct.model.borrow_mut();
+                model.pacing = response.pacing;
+                model.absorb(response.update, now_ms());
+            }
             Response::Judged(Some(judged)) => self.conclude(*judged),
             Response::Judged(None) => self.verdict = None,
             Response::Attempt(submission) => self.save(&submission),
@@ -209,7 +225,7 @@ impl Attempt {
             Screen::Starting if playback.run > last_run => self.show(Screen::Run),
             Screen::Replay if playback.playing && playback.now >= self.span.1 => self.replay(false),
             // A solution does not record its waits.
-            Screen::Replay if playback.playing && is_resting => self.send(Request::Wait),
+            Screen::Replay if playback.playing && is_resting => self.send(pacing::Request::Wait),
             _ => {}
         }
     }
@@ -243,6 +259,22 @@ impl Attempt {
         }
         self.send(Command::Watch(model.key_to_watch()));
     }
+}
+
+/// Returns the model of an exercise before its first frame. It allows no action.
+fn blank(exercise: &Exercise) -> Snapshot {
+    let mut model = Model::default();
+    (model.stage, model.topic) = (exercise.view, Some(exercise.key.clone()));
+    let layers = catalog::drawing(exercise.view).iter().flat_map(|drawing| drawing.layers).copied().collect::<Vec<_>>();
+    let defaults = layers.iter().filter(|layer| layer.is_default).map(|layer| layer.name.to_owned());
+    model.focus = Focus {
+        layers: Some(defaults.chain(exercise.show.clone()).collect()),
+        traffic: Some(exercise.traffic.clone()),
+        tools: Some(Vec::new()),
+        is_strong: exercise.setting.strong,
+        ..Focus::default()
+    };
+    Snapshot { model: Rc::new(model.into()), revision: 0 }
 }
 
 /// Names the stored URL fragment of a student's latest solution.

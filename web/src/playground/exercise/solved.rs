@@ -21,7 +21,7 @@ pub(super) fn screen(attempt @ Attempt { exercise, snapshot, .. }: &Attempt, evi
     };
     let next = syllabus::after(Kind::Exercise, &exercise.id).filter(|_| !attempt.is_visitor);
     let navigation = html! {
-        <div class="frame-navigation">
+        <div class="frame-navigation practice-controls">
             {run::exits(attempt)}
             if let Some(id) = next { <a class="button quiet" href={Kind::Exercise.address(id)}>{"Next exercise"}</a> }
         </div>

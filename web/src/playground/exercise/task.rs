@@ -11,32 +11,40 @@ pub(super) fn page(Attempt { exercise, .. }: &Attempt) -> Html {
     html! {
         <section key="task" class="exercise-page exercise-task" aria-label="Task" tabindex="0">
             <h2><small>{"Find the bug · "}{&exercise.level}</small>{&exercise.title}</h2>
-            {text(exercise)}
+            {text(exercise, None)}
             <p><b>{"Goal: "}</b>{&exercise.goal}{" The same actions must not violate the invariant under the right rule."}</p>
         </section>
     }
 }
 
-/// Renders the scenario, both rules with their differing lines marked, and the invariant.
-pub(super) fn text(Exercise { scenario, wrong, right, invariant, .. }: &Exercise) -> Html {
-    let rules = [
-        ("rule-wrong", "Wrong rule, which this cluster runs", wrong, right),
-        ("rule-right", "Right rule", right, wrong),
-    ];
+/// Renders the scenario, both rules and the invariant. `ran` says who has just executed the wrong one.
+pub(super) fn text(exercise: &Exercise, ran: Option<Html>) -> Html {
     html! {<>
-        <p>{scenario}</p>
-        <div class="exercise-rules">
-            for (class, caption, lines, other) in rules {
-                <figure {class}>
-                    <figcaption>{caption}</figcaption>
-                    for (index, line) in lines.iter().enumerate() {
-                        <code class={differs(index, lines, other).then_some("differs")}>{line}</code>
-                    }
-                </figure>
-            }
-        </div>
-        <p><b>{"Invariant: "}</b>{invariant}</p>
+        <p>{&exercise.scenario}</p>
+        <div class="exercise-rules">{wrong_rule(exercise, ran)}{right_rule(exercise)}</div>
+        <p><b>{"Invariant: "}</b>{&exercise.invariant}</p>
     </>}
+}
+
+pub(super) fn wrong_rule(Exercise { wrong, right, .. }: &Exercise, ran: Option<Html>) -> Html {
+    html! {
+        <figure class={classes!("rule-wrong", ran.is_some().then_some("is-running"))}>
+            <figcaption>{"Wrong rule, which this cluster runs"}</figcaption>
+            {lines(wrong, right)}
+            <p class="exercise-ran">{ran}</p>
+        </figure>
+    }
+}
+
+pub(super) fn right_rule(Exercise { wrong, right, .. }: &Exercise) -> Html {
+    html! { <figure class="rule-right"><figcaption>{"Right rule"}</figcaption>{lines(right, wrong)}</figure> }
+}
+
+/// Renders a rule with its differing lines marked. One that only omits a line has its last line marked.
+fn lines(rule: &[String], other: &[String]) -> Html {
+    let only_omits = (0..rule.len()).all(|index| !differs(index, rule, other));
+    let is_marked = |index| differs(index, rule, other) || only_omits && index + 1 == rule.len();
+    html! { for (index, line) in rule.iter().enumerate() { <code class={is_marked(index).then_some("differs")}>{line}</code> } }
 }
 
 /// Returns true if the other rule lacks a line. If it has the same lines, their order is the difference.

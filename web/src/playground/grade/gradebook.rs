@@ -58,6 +58,7 @@ impl Gradebook {
             entries.extend(row.links.iter().map(|url| Entry::new(index, url)));
             entries.extend(row.links.is_empty().then(|| Entry::new(index, "")));
         }
+        add_missing(&mut entries);
         let id_column = id_column(&table, &entries);
         for entry in entries.iter_mut().filter(|entry| entry.grade.0 == PENDING) {
             if let Some(column) = id_column {
@@ -116,6 +117,20 @@ impl Gradebook {
         }
         csv
     }
+}
+
+/// Adds an entry for each exercise that a row with solutions lacks, although another row has it beside a different one.
+fn add_missing(entries: &mut Vec<Entry>) {
+    let mut solved: BTreeMap<usize, BTreeSet<String>> = BTreeMap::new();
+    for entry in entries.iter().filter(|entry| !entry.exercise.is_empty()) {
+        solved.entry(entry.row).or_default().insert(entry.exercise.clone());
+    }
+    let assigned: BTreeSet<&String> = solved.values().filter(|exercises| exercises.len() > 1).flatten().collect();
+    for (row, exercises) in &solved {
+        let lacking = assigned.iter().filter(|exercise| !exercises.contains(**exercise));
+        entries.extend(lacking.map(|exercise| Entry { exercise: (*exercise).clone(), ..Entry::new(*row, "") }));
+    }
+    entries.sort_by_key(|entry| entry.row);
 }
 
 fn grade(rejection: &Rejection) -> (&'static str, String) {

@@ -13,6 +13,21 @@ const CELL_BYTES_MAX: usize = 32_000;
 /// Excel shows longer numbers in scientific notation.
 const NUMBER_DIGITS_MAX: usize = 11;
 
+const MONTHS: [&str; 12] = [
+    "january",
+    "february",
+    "march",
+    "april",
+    "may",
+    "june",
+    "july",
+    "august",
+    "september",
+    "october",
+    "november",
+    "december",
+];
+
 /// A row's cells without their solution links, and those links.
 pub(super) struct Row {
     pub(super) cells: Vec<String>,
@@ -40,10 +55,15 @@ impl Table {
         let has_solution = |cell: &String| links::split(cell).1.iter().any(|link| link.contains('&'));
         let link_column = |record: &[String]| record.iter().position(has_solution);
         let (first, column) = records.iter().enumerate().find_map(|(row, record)| Some((row, link_column(record)?)))?;
+        // In any language, the column of e-mail addresses has a heading that is none.
+        let addresses = records[first].iter().position(|cell| cell.contains('@'));
+        let lacks_an_address = |record: &[String]| {
+            addresses.and_then(|column| record.get(column)).is_some_and(|cell| is_filled(cell) && !cell.contains('@'))
+        };
         // In doubt, a row is a student's: a header that is listed as missing does less harm than a lost student.
         let is_header = |record: &Vec<String>| {
             record.get(column).is_some_and(|cell| is_filled(cell))
-                && record.iter().any(|cell| is_column_name(cell))
+                && (record.iter().any(|cell| is_column_name(cell)) || lacks_an_address(record))
                 && !record.iter().any(|cell| cell.len() > 2 && cell.parse::<u64>().is_ok())
         };
         let body = records.split_off(records[..first].iter().position(is_header).map_or(0, |row| row + 1));
@@ -124,9 +144,13 @@ fn quote(cell: &str) -> String {
     let text = cell.trim();
     let is_formula = text.starts_with(['=', '+', '-', '@', '＝', '＋', '－', '＠']);
     let is_numeric = text.starts_with(|c: char| c.is_ascii_digit())
-        && text.chars().all(|c| c.is_ascii_digit() || "eE+-.,/:%".contains(c));
+        && text.chars().all(|c| c.is_ascii_digit() || "eE+-.,/:% ".contains(c));
     let survives =
         text.len() <= NUMBER_DIGITS_MAX && text.parse::<u64>().is_ok_and(|number| number.to_string() == text);
-    let prefix = if is_formula || (is_numeric && !survives) { "'" } else { "" };
+    // Such as `TRUE`, or the date `MAR01`.
+    let word = text.trim_matches(|c: char| !c.is_alphabetic()).to_ascii_lowercase();
+    let is_date = word.len() < text.len() && word.len() >= 3 && MONTHS.iter().any(|month| month.starts_with(&word));
+    let is_converted = is_date || text.eq_ignore_ascii_case("true") || text.eq_ignore_ascii_case("false");
+    let prefix = if is_formula || is_converted || (is_numeric && !survives) { "'" } else { "" };
     format!("\"{prefix}{}\"", cell[..cell.floor_char_boundary(CELL_BYTES_MAX)].replace('"', "\"\""))
 }

@@ -30,6 +30,13 @@ fn tables_keep_every_row_and_tie_links_to_ids() {
         ("Ada <$>\nBob: $.", "Column 1", "Ada", "pending, pending"),
         ("Bob Smith\nAda <$>", "Column 1", "Bob Smith", "missing, pending"),
         ("Bob,no link\nAda,$", "Column 1/Column 2", "Bob/no link", "missing, pending"),
+        ("Identifiant,Courriel,Texte\nAda,a@b.example,$", "Identifiant/Courriel", "Ada/a@b.example", "pending"),
+        (
+            "A,$,#exercise=no-fsync\nB,$,\nC,$,$",
+            "Column 1",
+            "A",
+            "pending, missing, pending, missing, pending, missing",
+        ),
         ("Link\n$", "", "", "pending"),
         ("007 $\n008 $\n009 $", "Column 1", "007", "pending, foreign, foreign"),
         ("\"Ada,$\nBob,$", "Column 1", "\"Ada", "pending, pending"),
@@ -110,5 +117,15 @@ fn repeats_and_copies_are_marked_but_not_their_original() {
             book.record(Some(&pass));
         }
         assert_eq!(Vec::from_iter(book.entries.iter().map(|entry| entry.notes.join(" "))).join("/"), notes);
+    }
+}
+
+#[test]
+fn cells_that_a_spreadsheet_would_convert_stay_text() {
+    let table = read("$").table;
+    for (cell, is_escaped) in
+        [("TRUE", true), ("MAR01", true), ("1-sept", true), ("1 1/2", true), ("May", false), ("mark7", false)]
+    {
+        assert_eq!(table.csv_line([cell].into_iter()).starts_with("\"'"), is_escaped, "{cell}");
     }
 }

@@ -4,6 +4,7 @@ use yew::prelude::*;
 
 use crate::components::icon;
 use crate::components::shortcuts::Shortcut;
+use crate::model::faults;
 use crate::model::{Model, Selection, Snapshot};
 use crate::playground::msg::{Dispatch, Msg};
 use crate::text::format;
@@ -40,7 +41,8 @@ pub fn Header(props: &Props) -> Html {
 
 /// Renders the size of the cluster, and what in it is real.
 fn run(model: &Model) -> Html {
-    let nodes = if model.frames == 0 { "Starting".into() } else { format::count(model.view.nodes.len(), "node") };
+    let members = model.view.nodes.iter().filter(|node| !faults::has_left(&model.view, node));
+    let nodes = if model.frames == 0 { "Starting".into() } else { format::count(members.count(), "node") };
     let (origin, nature) = if model.is_real {
         (String::new(), "Recording of a real cluster")
     } else {

@@ -5,14 +5,16 @@ use yew::prelude::*;
 
 use super::controls::cluster;
 use super::controls::sliders::Choosing;
+use crate::components::chips;
 use crate::components::menu;
 use crate::components::panes::Pane;
 use crate::components::shortcuts::Shortcut;
 use crate::model::{Model, Selection};
 use crate::playground::lesson::catalog;
-use crate::playground::lesson::course::{ActionSource, Course};
+use crate::playground::lesson::course::Course;
 use crate::playground::lesson::handout::{Choice, Handout, Question};
 use crate::playground::msg::{Dispatch, LessonMsg, Msg, shortcut_item};
+use crate::playground::practice::{self, Control};
 use crate::views::common::msg::ViewMsg;
 
 /// Renders the link to the lesson's demo, and the menu of everything that solving it does not need.
@@ -62,35 +64,45 @@ pub(crate) fn tools(course: &Course, model: &Model, dispatch: &Dispatch) -> Html
 }
 
 /// Renders the text under the stage.
-pub(crate) fn text(course: &Course, dispatch: &Dispatch) -> Html {
+pub(crate) fn text(course: &Course, model: &Model, dispatch: &Dispatch) -> Html {
     html! {
         <section class="lesson" aria-label="Lesson" aria-busy={course.is_loading().to_string()} tabindex="0">
-            {course.reached().map_or_else(|| task(course), |reached| solved(course, reached, dispatch))}
+            {course.reached().map_or_else(|| task(course, model), |reached| solved(course, reached, dispatch))}
         </section>
     }
 }
 
-/// Renders the buttons that lead on: to a tip, the solution, another attempt or the next lesson.
-pub(crate) fn navigation(course: &Course, dispatch: &Dispatch) -> Html {
-    let (link, tips) = (&course.invitation, course.handout.tips.len());
+/// Renders the controls, and the buttons that lead on: to the solution, another attempt or the next lesson.
+pub(crate) fn navigation(course: &Course, model: &Model, dispatch: &Dispatch) -> Html {
+    let (link, is_solved) = (&course.invitation, course.reached().is_some());
+    let tips = if link.without_tips || is_solved { 0 } else { course.handout.tips.len() };
     let next = catalog::place(&course.handout.id).and_then(|place| catalog::all().nth(place + 1));
-    let onwards = match (course.reached(), next) {
-        (None, _) if link.without_tips => None,
-        (None, _) if course.tips < tips => {
-            Some((format!("Tip {} of {tips}", course.tips + 1), on_click(dispatch, LessonMsg::Tip)))
-        }
-        (None, _) => Some(("Show me".into(), on_click(dispatch, LessonMsg::ShowMe))),
-        (Some(_), _) if link.alone => None,
-        (Some(_), Some(next)) => Some(("Next lesson".into(), on_click(dispatch, LessonMsg::Begin(next.id)))),
-        (Some(_), None) => Some(("All lessons".into(), dispatch.reform(|_| Msg::Shortcut(Shortcut::Lessons)))),
+    let onwards = match next {
+        _ if !is_solved && (link.without_tips || course.tips < tips) => None,
+        _ if !is_solved => Some(("Show me", on_click(dispatch, LessonMsg::ShowMe))),
+        _ if link.alone => None,
+        Some(next) => Some(("Next lesson", on_click(dispatch, LessonMsg::Begin(next.id)))),
+        None => Some(("All lessons", dispatch.reform(|_| Msg::Shortcut(Shortcut::Lessons)))),
     };
-    let again = if course.source == ActionSource::Own { "Start again" } else { "Your turn" };
+    let on_control = dispatch.reform(|control| match control {
+        Control::PlayOrPause => Msg::Shortcut(Shortcut::PlayOrPause),
+        Control::Step => Msg::Shortcut(Shortcut::Step),
+        Control::Undo => Msg::Shortcut(Shortcut::Undo),
+        Control::Wait => Msg::Lesson(LessonMsg::Wait),
+        Control::Tip => Msg::Lesson(LessonMsg::Tip),
+        Control::StartOver => Msg::Lesson(LessonMsg::Again),
+    });
     html! {
-        <div class="lesson-actions">
-            <button class="button quiet" onclick={on_click(dispatch, LessonMsg::Again)}>{again}</button>
-            if let Some((label, onclick)) = onwards {
-                <button class={classes!("button", course.reached().is_none().then_some("quiet"))} {onclick}>{label}</button>
+        <div class="frame-navigation practice-controls">
+            if is_solved {
+                {practice::playback(model, &on_control)}
+            } else {
+                {practice::controls(model, (course.tips, tips), &on_control)}
             }
+            if let Some((label, onclick)) = onwards {
+                <button class={classes!("button", (!is_solved).then_some("quiet"))} {onclick}>{label}</button>
+            }
+            {practice::start_over(&on_control)}
         </div>
     }
 }
@@ -101,12 +113,22 @@ fn on_click(dispatch: &Dispatch, msg: LessonMsg) -> Callback<MouseEvent> {
 
 /// Renders text, with backquoted parts as code and `**terms**` in bold.
 fn rich(text: &str) -> Html {
-    let term =
-        |(at, part): (usize, &str)| html! { if at % 2 == 1 { <b>{part}</b> } else { {keep_formulas_together(part)} } };
-    let code = |(at, part): (usize, &str)| {
-        html! { if at % 2 == 1 { <code>{part}</code> } else { {for part.split("**").enumerate().map(term)} } }
+    marked_up(text, &|part, is_code| html! { if is_code { <code>{part}</code> } else { {part} } })
+}
+
+/// Splits a text at its markup. `render` gets each part that is not bold, and whether it is code.
+fn marked_up(text: &str, render: &dyn Fn(&str, bool) -> Html) -> Html {
+    let term = |(at, part): (usize, &str)| {
+        if at % 2 == 1 {
+            html! { <b>{part}</b> }
+        } else {
+            render(&keep_formulas_together(part), false)
+        }
     };
-    html! { {for text.split('`').enumerate().map(code)} }
+    let code = |(at, part): (usize, &str)| {
+        if at % 2 == 1 { render(part, true) } else { part.split("**").enumerate().map(term).collect() }
+    };
+    text.split('`').enumerate().map(code).collect()
 }
 
 /// Replaces the spaces in formulas such as `R + W > N` with non-breaking ones.
@@ -116,22 +138,26 @@ fn keep_formulas_together(text: &str) -> String {
 }
 
 /// Renders the feedback on the learner's latest mistake.
-pub(crate) fn feedback(course: &Course) -> Html {
-    let near = course.view.as_ref().and_then(|view| view.near.as_deref());
-    html! { if let Some(near) = near { <p class="near"><b>{"Not yet: "}</b>{rich(near)}</p> } }
+pub(crate) fn feedback(course: &Course) -> Option<Html> {
+    course.view.as_ref()?.near.as_deref().map(rich)
 }
 
-fn task(course: &Course) -> Html {
+/// Like [`rich`], with nodes and values as they look on the stage.
+fn with_chips(model: &Model, text: &str) -> Html {
+    let is_value = |part: &str| model.operations.values().any(|operation| operation.value.as_deref() == Some(part));
+    marked_up(text, &|part, is_code| match is_code {
+        true if !is_value(part) => html! { <code>{part}</code> },
+        _ => chips::text(model, part),
+    })
+}
+
+fn task(course: &Course, model: &Model) -> Html {
     let Handout { task, scenario, goal, tips, .. } = &*course.handout;
+    let tips = tips.iter().take(course.tips).map(|tip| with_chips(model, tip)).collect();
     html! {<>
         <h2>{rich(task)}</h2>
-        <p class="told">{rich(scenario)}</p>
-        <p class="goals lesson-line"><span class="now"><i></i></span><span><b>{"Goal:"}</b>{" "}{rich(goal)}</span></p>
-        if course.tips > 0 {
-            <div class="tips" tabindex="0" role="log" aria-label="Tips">
-                <ul>{for tips.iter().take(course.tips).map(|tip| html! { <li>{rich(tip)}</li> })}</ul>
-            </div>
-        }
+        <p class="told">{with_chips(model, scenario)}</p>
+        {practice::goal(with_chips(model, goal), tips)}
     </>}
 }
 

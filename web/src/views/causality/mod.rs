@@ -24,7 +24,7 @@ use crate::views::common::{node_badge, verdict};
 
 const KINDS: Layer = Layer { name: "kinds", label: Some("Kinds of messages"), is_default: true };
 const LANES_MAX: usize = 5;
-const PATH: Style = Style::stroke(Token::Quorum, 4.0);
+const PATH: Style = Style::stroke(Token::Ink, 4.0);
 
 pub(super) const DRAWING: Drawing = Drawing {
     draw,

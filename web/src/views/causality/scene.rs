@@ -69,11 +69,11 @@ impl<'a> Scene<'a> {
     pub(super) fn verdict(&self) -> (Token, [String; 2]) {
         let pair = |one, relation, other| format!("{} {relation} {}", self.name(one), self.name(other));
         match (&self.picked[..], &self.path[..]) {
-            (_, &[from, .., to]) => (Token::Quorum, [pair(from, "happened before", to), self.path_text()]),
+            (_, &[from, .., to]) => (Token::Ink, [pair(from, "happened before", to), self.path_text()]),
             (&[x, y], _) => (Token::Lost, [pair(x, "and", y) + " are concurrent", "No path leads either way".into()]),
             (&[only], _) => {
                 let past = format::count(self.order.0[only].vector.iter().sum::<u32>() - 1, "event");
-                (Token::Quorum, [format!("{past} happened before {}", self.name(only)), String::new()])
+                (Token::Ink, [format!("{past} happened before {}", self.name(only)), String::new()])
             }
             _ => (Token::Ink, Default::default()),
         }

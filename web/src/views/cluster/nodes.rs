@@ -5,6 +5,7 @@ use quorate_core::view::Endpoint;
 
 use super::scene::Cluster;
 use super::sign;
+use crate::model::faults;
 use crate::model::faults::HostFault;
 use crate::model::membership::SeenState;
 use crate::model::{Model, NodeStatus, Selection};
@@ -39,10 +40,15 @@ pub(crate) fn named_radius(node: &NodeId, font: f64) -> f64 {
     font * if format::badge(node.as_str()).chars().count() > 2 { 1.34 } else { 0.96 }
 }
 
+pub(crate) fn has_left(model: &Model, node: &NodeId) -> bool {
+    model.node(node).is_some_and(|view| faults::has_left(&model.view, view))
+}
+
 /// Names a node and its status.
 pub(crate) fn status(model: &Model, node: &NodeId) -> String {
     let status = match model.node(node).map(|view| model.standing(view).0) {
         _ if model.failure(node).is_some() => model.absence(node),
+        _ if has_left(model, node) => "left the cluster",
         None => "not known",
         Some(NodeStatus::Alive) => "alive",
         Some(NodeStatus::NotReady) => "not ready",
@@ -90,6 +96,7 @@ impl Cluster<'_> {
         };
         match status {
             NodeStatus::Crashed => sign::draw(list, SeenState::Dead, corner, size),
+            NodeStatus::Stopped if has_left(model, name) => {}
             NodeStatus::Stopped => sign::bars(list, corner, size, &[0.0]),
             _ if model.host_faults(name).any(|fault| fault == HostFault::Paused) => {
                 sign::bars(list, corner, size, &[-0.25, 0.25]);

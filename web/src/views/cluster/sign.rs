@@ -10,7 +10,7 @@ pub(crate) fn draw(list: &mut DrawList, state: SeenState, center: Point, radius:
     match state {
         SeenState::Down | SeenState::Own | SeenState::Unknown => {}
         SeenState::Alive | SeenState::Behind => {
-            let style = pen(if state == SeenState::Alive { Token::RepairLine } else { Token::Ink3 });
+            let style = pen(if state == SeenState::Alive { Token::HealthyLine } else { Token::Ink3 });
             list.line(at(-0.45, 0.03), at(-0.13, 0.36), style);
             list.line(at(-0.13, 0.36), at(0.47, -0.36), style);
             if state == SeenState::Behind {
@@ -20,7 +20,7 @@ pub(crate) fn draw(list: &mut DrawList, state: SeenState, center: Point, radius:
         SeenState::Gone => list.line(at(-0.55, 0.0), at(0.55, 0.0), pen(Token::Ink3)),
         SeenState::Suspect => {
             // A question mark of strokes, which stays legible below the smallest font size.
-            list.push(Shape::Disc(center, radius), Style::fill(Token::Copy));
+            list.push(Shape::Disc(center, radius), Style::fill(Token::Warning));
             let (ink, hook) = (Token::OnMember(1), at(0.0, -0.27));
             list.push(Shape::Arc { center: hook, radius: radius * 0.3, start: -1.5, end: 3.0 }, pen(ink));
             list.line(at(0.0, 0.0), at(0.0, 0.25), pen(ink));
@@ -48,7 +48,7 @@ pub(crate) fn vote(list: &mut DrawList, center: Point, radius: f64, is_granted: 
         return draw(list, SeenState::Dead, center, radius);
     }
     let at = |x: f64, y: f64| Point::new(center.x + x * radius, center.y + y * radius);
-    list.push(Shape::Disc(center, radius), Style::fill(Token::Quorum));
+    list.push(Shape::Disc(center, radius), Style::fill(Token::Ink));
     let tick = Shape::Path(vec![at(-0.45, 0.02), at(-0.13, 0.38), at(0.45, -0.34)]);
     list.push(tick, Style::stroke(Token::Stage, radius * 0.2));
 }

@@ -189,7 +189,7 @@ impl Canvas {
                 self.flow = content.flow;
             }
             Subject::Sheet(drawing) => {
-                let sheet = (drawing.draw)(&model, Size::new(self.size.0, self.size.1), now);
+                let sheet = drawing.sheet(&model, Size::new(self.size.0, self.size.1), now);
                 painter.paint(&sheet.list, self.size.0, self.size.1);
                 let has_message = sheet.spots.iter().any(|spot| matches!(spot.selects, Selection::Message(_)));
                 (self.flow, self.is_static) = (sheet.flow, !drawing.is_animated && !has_message);

@@ -11,6 +11,7 @@ use crate::model::Model;
 use crate::model::focus::Layer;
 use crate::render::area::Area;
 use crate::render::draw_list::Point;
+use crate::views::common::subject;
 
 /// A function that draws the model on a canvas, as it is at a time between two frames.
 pub(crate) type Draw = fn(&Model, Size, Time) -> Sheet;
@@ -31,6 +32,15 @@ pub struct Drawing {
 }
 
 impl Drawing {
+    /// Draws it, and dims what a demo's step is not about.
+    pub(crate) fn sheet(&self, model: &Model, size: Size, now: Time) -> Sheet {
+        let mut sheet = (self.draw)(model, size, now);
+        if !model.focus.subject.is_empty() {
+            subject::dim_the_rest(&mut sheet, model);
+        }
+        sheet
+    }
+
     /// Checks the names of layers that a demo or a lesson asks for.
     ///
     /// # Errors

@@ -1,4 +1,4 @@
-//! The shape and colour of each kind of message, shared by the ring and the lanes. Responses are hollow. The style
+//! The shape and shade of each kind of message, shared by the ring and the lanes. Responses are hollow. The style
 //! never depends on the sender.
 
 use quorate_core::event::MessageKind;
@@ -22,10 +22,10 @@ impl Look {
     /// Returns the style of this kind of message.
     #[must_use]
     pub(crate) fn of(kind: MessageKind) -> Self {
-        let client = |hollow| Self { glyph: Glyph::Triangle, fill: Token::Client, line: Token::ClientLine, hollow };
-        let copy = |hollow| Self { glyph: Glyph::Square, fill: Token::Copy, line: Token::CopyLine, hollow };
-        let repair = |hollow| Self { glyph: Glyph::Pentagon, fill: Token::Repair, line: Token::RepairLine, hollow };
-        let hint = Self { glyph: Glyph::Diamond, fill: Token::Hint, line: Token::HintLine, hollow: false };
+        let client = |hollow| Self { glyph: Glyph::Triangle, fill: Token::Node, line: Token::Ink, hollow };
+        let copy = |hollow| Self { glyph: Glyph::Square, fill: Token::Node2, line: Token::Ink2, hollow };
+        let repair = |hollow| Self { glyph: Glyph::Pentagon, fill: Token::Node2, line: Token::Ink2, hollow };
+        let hint = Self { glyph: Glyph::Diamond, fill: Token::Node, line: Token::Ink2, hollow: false };
         let gossip = |glyph, hollow| Self { glyph, fill: Token::Gossip, line: Token::Gossip, hollow };
         match kind {
             MessageKind::Client | MessageKind::Forward | MessageKind::StrongRequest => client(false),

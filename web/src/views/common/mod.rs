@@ -12,4 +12,6 @@ pub(crate) mod node_badge;
 pub(crate) mod notable;
 pub mod props;
 pub(crate) mod sheet;
+pub(crate) mod subject;
+pub(crate) mod tint;
 pub(crate) mod verdict;

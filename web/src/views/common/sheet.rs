@@ -70,6 +70,11 @@ impl Spot {
         }
     }
 
+    /// Returns true if a point is on it.
+    pub(crate) fn contains(&self, at: Point) -> bool {
+        self.distance(at, 0.0).is_some()
+    }
+
     /// Returns the distance to a point, if the point is on the spot once that is enlarged to `target` pixels.
     fn distance(&self, at: Point, target: f64) -> Option<f64> {
         let (width, height, middle) = (self.to.x - self.from.x, self.to.y - self.from.y, self.middle());

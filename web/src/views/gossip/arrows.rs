@@ -22,8 +22,8 @@ pub(super) fn add_probe(cluster: &mut Cluster<'_>, probe: &Probe<'_>) {
         let (token, dash): (Token, &'static [f64]) = match message.kind {
             _ if message.is_lost => (Token::Lost, &[]),
             Kind::Ping => (Token::Ink, &[]),
-            Kind::PingReq => (Token::Quorum, &[]),
-            Kind::Ack => (Token::RepairLine, &[]),
+            Kind::PingReq => (Token::Ink3, &[]),
+            Kind::Ack => (Token::HealthyLine, &[]),
             Kind::Nack => (Token::Ink3, &[3.0, 4.0]),
         };
         let (style, label) = (Style::stroke(token, cluster.font * 0.13), Label::Beside(message.label(), token));
@@ -38,8 +38,8 @@ pub(super) fn add_rumour(cluster: &mut Cluster<'_>, subject: &Subject<'_>, rumou
         return;
     }
     let (line, ink) = match rumour.state() {
-        State::Alive => (Token::RepairLine, Token::RepairLine),
-        State::Suspect => (Token::CopyLine, Token::Ink),
+        State::Alive => (Token::HealthyLine, Token::HealthyLine),
+        State::Suspect => (Token::WarningLine, Token::Ink),
         State::Dead | State::Left => (Token::Lost, Token::Lost),
     };
     let (width, last_round) = (cluster.font * (5.0 / nodes.len() as f64).min(0.14), rumour.rounds());

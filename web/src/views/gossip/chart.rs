@@ -50,8 +50,8 @@ fn draw_bars(list: &mut DrawList, rumour: &Rumour<'_>, plot: Area, font: f64) {
     let columns = (last + 1).max(COLUMNS_MIN).min(fitting);
     let step = plot.width / columns as f64;
     let token = match rumour.state() {
-        State::Alive => Token::Repair,
-        State::Suspect => Token::Copy,
+        State::Alive => Token::Healthy,
+        State::Suspect => Token::Warning,
         State::Dead | State::Left => Token::Lost,
     };
     let (from, to) = plot.corners();

@@ -128,7 +128,7 @@ impl Circle {
 /// Returns the colour of a belief that stands out.
 const fn tint(belief: SeenState) -> Option<Token> {
     match belief {
-        SeenState::Suspect => Some(Token::Copy),
+        SeenState::Suspect => Some(Token::Warning),
         SeenState::Dead => Some(Token::Lost),
         _ => None,
     }

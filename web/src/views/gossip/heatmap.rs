@@ -95,7 +95,7 @@ impl Block {
         // Height encodes the state without colour: full for dead, half for suspect, a line for the rest.
         let (height, token, some) = match self {
             Self { dead: 1.., .. } => (1.0, Token::Lost, self.dead),
-            Self { suspect: 1.., .. } => (0.5, Token::CopyLine, self.suspect),
+            Self { suspect: 1.., .. } => (0.5, Token::WarningLine, self.suspect),
             Self { other: 1.., .. } => (0.2, Token::Gossip, self.other),
             _ => return,
         };

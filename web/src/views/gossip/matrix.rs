@@ -58,7 +58,7 @@ pub(super) fn draw(sheet: &mut Sheet, subject: &Subject<'_>, area: Area, font: f
 
 /// Draws the head of a row or column: the node's badge, or in a small cell its name on a tint of its colour.
 fn draw_name(sheet: &mut Sheet, model: &Model, node: &NodeId, cell: Area, font: f64) {
-    let (radius, name) = (cell.width * 0.42, format::badge(node.as_str()));
+    let (radius, name) = (cell.width * 0.42, &format::badge(node.as_str()));
     if radius >= named_radius(node, font) {
         return badge(sheet, model, node, cell.center(), radius);
     }

@@ -20,11 +20,11 @@ use crate::views::cluster::{Cluster, sign};
 use crate::views::common::distinct::distinct_by;
 use crate::views::common::drawing::{Drawing, Size};
 use crate::views::common::sheet::{Sheet, Spot};
+use crate::views::common::tint;
 use crate::views::common::verdict;
 
 const POINTS: Layer = Layer { name: "points", label: Some("Linearization points"), is_default: true };
 const CHECKER: Layer = Layer { name: "checker", label: Some("The checker’s verdict"), is_default: true };
-const COLOURS: [Token; 4] = [Token::Client, Token::Copy, Token::Repair, Token::Hint];
 
 pub(super) const DRAWING: Drawing = Drawing {
     draw,
@@ -83,9 +83,8 @@ fn title(scene: &Scene<'_>, has_verdict: bool) -> String {
 /// Draws a part of a row in the colour of a call's value, and returns it.
 fn draw_span(cluster: &mut Cluster<'_>, scene: &Scene<'_>, row: Area, span: [f64; 2], call: Option<usize>) -> Area {
     let area = Area { left: row.left + span[0] * row.width, width: ((span[1] - span[0]) * row.width).max(1.0), ..row };
-    let mut writes = scene.calls.iter().filter(|call| call.is_write);
-    let write = call.and_then(|call| writes.position(|write| write.value == scene.calls[call].value));
-    let colour = write.map_or(Token::Faint, |write| COLOURS[write % COLOURS.len()]);
+    let value = call.and_then(|call| scene.calls[call].value.as_deref());
+    let colour = value.map_or(Token::Faint, |value| tint::of_value(cluster.model, value));
     for style in [Style::fill(Token::Stage), Style::fill(colour).opacity(0.35), Style::stroke(colour, 1.5)] {
         cluster.below.push(area.rounded(5.0), style);
     }

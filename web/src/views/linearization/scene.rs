@@ -80,7 +80,7 @@ impl<'a> Scene<'a> {
     pub(super) fn verdict(&self) -> (Token, [String; 2]) {
         let order = self.order_text();
         let Some(&(read, held)) = checker::contradictions(&self.calls, &self.order).first() else {
-            return (Token::Quorum, ["This order explains every read".into(), order]);
+            return (Token::Ink, ["This order explains every read".into(), order]);
         };
         let (client, name, held) = (&self.clients[read], self.name(read), value_text(held));
         (Token::Lost, [format!("{client} {name}, but the register held {held}"), order])

@@ -100,7 +100,20 @@ fn of_process(model: &Model, node: &NodeId) -> Vec<Entry> {
         let label = if matches!(ailment, HostFault::Slow(_)) { "Fix speed" } else { "Fix clock" };
         Entry::new(More, label, Fault::Machine { node: node.clone(), ailment }.remedies())
     });
-    let tools = tools.into_iter().filter(|(.., applies)| *applies);
+    let is_rare = |tool| {
+        matches!(
+            tool,
+            Tool::Slow
+                | Tool::Stop
+                | Tool::Leave
+                | Tool::ClockAhead
+                | Tool::ClockBehind
+                | Tool::CopyDisk
+                | Tool::OldDisk
+        )
+    };
+    let tools =
+        tools.into_iter().filter(|(_, tool, applies)| *applies && !(model.focus.has_short_menus && is_rare(*tool)));
     tools.map(|(section, tool, _)| Entry::of_tool(model, section, tool, targets(model, node))).chain(fixes).collect()
 }
 

@@ -53,6 +53,9 @@ pub(crate) struct Props {
     pub(crate) stage: StageProps,
     /// What the menu is about, in the coordinates of the window.
     pub(crate) subject: Spot,
+    /// The node that a client's request goes to, if the viewer has chosen one.
+    #[prop_or_default]
+    pub(crate) via: Option<NodeId>,
     pub(crate) on_close: Callback<()>,
 }
 
@@ -81,19 +84,20 @@ impl Component for Menu {
     type Properties = Props;
 
     fn create(context: &Context<Self>) -> Self {
-        let Props { stage, subject, on_close } = context.props();
+        let Props { stage, subject, via, on_close } = context.props();
         let _outside = ["pointerdown", "wheel"].map(|kind| {
             let close = on_close.filter_reform(|is_inside: bool| (!is_inside).then_some(()));
             EventListener::new(&document(), kind, move |event| _ = close.emit(is_within(event, ".spot-menu")))
         });
         let opener = document().active_element().filter(|active| active.matches(".spot, :focus-visible") == Ok(true));
-        let request = Request::suggested(&stage.snapshot.model.borrow(), &subject.selects);
+        let suggested = Request::suggested(&stage.snapshot.model.borrow(), &subject.selects);
+        let request = Request { via: via.clone().unwrap_or(suggested.via), ..suggested };
         let (key, opener) = (request.key.to_string(), opener.map(JsCast::unchecked_into));
         Self { element: NodeRef::default(), request, key, opener, _outside, _hold: Hold::new(&stage.dispatch) }
     }
 
     fn update(&mut self, context: &Context<Self>, msg: Msg) -> bool {
-        let Props { stage, subject: Spot { selects, .. }, on_close } = context.props();
+        let Props { stage, subject: Spot { selects, .. }, on_close, .. } = context.props();
         let model = stage.snapshot.model.borrow();
         match msg {
             Msg::Key(text) => self.key = text,

@@ -48,7 +48,7 @@ pub(super) fn draw_messages(cluster: &mut Cluster<'_>, descent: &Descent<'_>, la
 fn add_message(cluster: &mut Cluster<'_>, message: &ExchangeTraffic, [from, to]: [&NodeId; 2], path: Path) {
     let (model, font, now) = (cluster.model, cluster.font, cluster.now);
     let (token, weight) = match (message.stage, message.is_response) {
-        (ExchangeStage::Repair, _) => (Token::RepairLine, 700),
+        (ExchangeStage::Repair, _) => (Token::Ink, 700),
         (_, true) => (Token::Ink3, 400),
         (_, false) => (Token::Ink, 400),
     };
@@ -75,7 +75,7 @@ pub(super) fn draw_cost(list: &mut DrawList, cost: &Cost, layout: &Layout) {
     let keys = format!("{}{}", if cost.keys > 1 { "all " } else { "" }, format::count(cost.keys, "key"));
     let all_keys = if is_narrow { keys } else { format!("{keys} with values") };
     let (fill, ink) =
-        if cost.sent > cost.all_keys { (Token::Ink3, Token::Ink) } else { (Token::Repair, Token::RepairLine) };
+        if cost.sent > cost.all_keys { (Token::Ink3, Token::Ink) } else { (Token::Healthy, Token::HealthyLine) };
     let bars = [
         ("anti-entropy".to_owned(), cost.sent, saved, fill, ink),
         (all_keys, cost.all_keys, String::new(), Token::Faint, Token::Ink2),

@@ -4,23 +4,25 @@ use super::layout::Layout;
 use super::scene::Scene;
 use super::sets::{Progress, QuorumSet};
 use super::words;
-use crate::model::Selection;
+use crate::model::{Model, Selection};
 use crate::render::area::Area;
 use crate::render::draw_list::{Align, DrawList, Point, Shape, Style, Token};
 use crate::render::text_box::best_fit;
 use crate::text::format;
 use crate::views::common::sheet::{Sheet, Spot};
+use crate::views::common::tint;
 
-pub(super) fn draw_sets(sheet: &mut Sheet, scene: &Scene<'_>, layout: &Layout<'_>) {
+pub(super) fn draw_sets(sheet: &mut Sheet, model: &Model, scene: &Scene<'_>, layout: &Layout<'_>) {
     if let Some(write) = &scene.write {
-        draw_set(sheet, layout, write, layout.write_set, (Token::Copy, Token::CopyLine));
+        draw_set(sheet, layout, write, layout.write_set, tint::of_write(model, write.operation));
     }
     if let Some(read) = &scene.read {
-        draw_set(sheet, layout, read, layout.read_set, (Token::Client, Token::ClientLine));
+        draw_set(sheet, layout, read, layout.read_set, None);
     }
 }
 
-fn draw_set(sheet: &mut Sheet, layout: &Layout<'_>, set: &QuorumSet<'_>, row: Area, (fill, line): (Token, Token)) {
+fn draw_set(sheet: &mut Sheet, layout: &Layout<'_>, set: &QuorumSet<'_>, row: Area, tint: Option<Token>) {
+    let (fill, line) = (tint.unwrap_or(Token::Faint), tint.unwrap_or(Token::Ink2));
     let runs = runs(layout, |column| set.members.contains(&&layout.columns[column].node));
     let outline = match set.progress {
         Progress::Met => Style::stroke(line, 2.0),
@@ -76,8 +78,8 @@ pub(super) fn draw_overlap(list: &mut DrawList, scene: &Scene<'_>, layout: &Layo
         let from = Point::new(left - padding, layout.cards.top - 0.25 * layout.unit);
         let to = Point::new(right + padding, layout.read_set.bottom() + 0.3 * layout.unit);
         let frame = Shape::Rounded(from, to, 0.7 * layout.unit);
-        list.push(frame.clone(), Style::fill(Token::Quorum).opacity(0.3));
-        list.push(frame, Style::stroke(Token::Quorum, 2.0));
+        list.push(frame.clone(), Style::fill(Token::Faint).opacity(0.3));
+        list.push(frame, Style::stroke(Token::Ink, 2.0));
     }
 }
 

@@ -45,7 +45,7 @@ pub(super) fn draw(cluster: &mut Cluster<'_>, scene: &Scene<'_>, layout: &Layout
         let ink = match response {
             Response::Stale(_) | Response::Failed(_) => Token::Lost,
             Response::Waiting => Token::Ink3,
-            Response::Ok | Response::Value(_) => Token::Quorum,
+            Response::Ok | Response::Value(_) => Token::Ink,
         };
         let via = layout.x_of(&operation.node).is_none().then(|| format!("{request} via {}", operation.node));
         let request: Vec<_> = via.into_iter().chain([request.clone(), request.replacen(" writes ", ": ", 1)]).collect();

@@ -35,13 +35,15 @@ const WRITES: Layer = Layer { name: "writes", label: Some("Writes and hints"), i
 const READS: Layer = Layer { name: "reads", label: Some("Reads and repairs"), is_default: true };
 const SETS: Layer = Layer { name: "sets", label: Some("Read and write sets"), is_default: true };
 const OVERLAP: Layer = Layer { name: "overlap", label: Some("R + W against N"), is_default: true };
+/// Each replica in memory and on disk. Only an exercise knows the difference.
+const DISKS: Layer = Layer { name: "disks", label: None, is_default: false };
 const LINKS: Layer = Layer { name: "links", label: None, is_default: true };
 
 /// The drawing of quorums.
 pub(crate) const DRAWING: Drawing = Drawing {
     draw,
     is_animated: true,
-    layers: &[CLIENTS, WRITES, READS, SETS, OVERLAP, LINKS],
+    layers: &[CLIENTS, WRITES, READS, SETS, OVERLAP, DISKS, LINKS],
     facts: facts::of,
     controls: None,
 };
@@ -62,13 +64,13 @@ fn draw(model: &Model, size: Size, now: Time) -> Sheet {
     }
     let is_shown = |request: &&Request<'_>| shows(if request.purpose.is_of_write() { &WRITES } else { &READS });
     let requests: Vec<_> = scene.requests.iter().filter(is_shown).collect();
-    wires::draw(&mut cluster, &requests, &layout, if shows(&LINKS) { &model.view.links } else { &[] });
+    wires::draw(&mut cluster, &scene, &requests, &layout, if shows(&LINKS) { &model.view.links } else { &[] });
     if !cluster.is_scripted() && shows(&WRITES) && shows(&READS) {
         // Messages that have no lane take the direct way.
         cluster.traffic(|arrow| scene.key.is_some() && arrow.key.as_ref() == scene.key);
     }
     if shows(&SETS) && scene.sets().next().is_some() {
-        bands::draw_sets(&mut cluster.sheet, &scene, &layout);
+        bands::draw_sets(&mut cluster.sheet, model, &scene, &layout);
     } else {
         bands::draw_bracket(&mut cluster.sheet.list, &scene, &layout);
     }
@@ -93,8 +95,7 @@ fn draw_summary(list: &mut DrawList, model: &Model, scene: &Scene<'_>, layout: &
     let (wordings, ink, row) = if scene.key.is_none() {
         (words::NO_KEY.map(String::from).to_vec(), Token::Ink2, layout.cards)
     } else if model.focus.shows(&OVERLAP) {
-        let ink =
-            scene.overlap().map_or(Token::Ink2, |nodes| if nodes.is_empty() { Token::Lost } else { Token::Quorum });
+        let ink = scene.overlap().map_or(Token::Ink2, |nodes| if nodes.is_empty() { Token::Lost } else { Token::Ink });
         (words::rule(model, scene).to_vec(), ink, layout.summary)
     } else {
         (words::freshness(model, scene).map(|text| format::sentence(&text)).to_vec(), Token::Ink2, layout.summary)

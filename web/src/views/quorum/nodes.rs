@@ -1,20 +1,22 @@
 //! The column of each node: its place, its role and the value that it holds.
 
 use quorate_core::id::NodeId;
-use quorate_core::view::{NodeView, ProcessState};
-use quorate_sim::{Action, CrashEffect};
+use quorate_core::view::{NodeView, ProcessState, VersionView};
+use quorate_sim::{Action, CrashEffect, SyncedState};
 
 use super::holdings::{Freshness, Holding, values};
 use super::layout::Layout;
 use super::scene::Scene;
-use super::{CLIENTS, words};
-use crate::model::faults::Fault;
-use crate::model::{Model, Selection};
-use crate::render::draw_list::{Align, Point, Style, Token};
+use super::{CLIENTS, DISKS, words};
+use crate::model::faults::{self, Fault};
+use crate::model::{Model, Selection, parts};
+use crate::render::area::Area;
+use crate::render::draw_list::{Align, DrawList, Point, Style, Token};
 use crate::render::text_box::{best_fit, fit, text_width};
 use crate::text::format;
 use crate::views::cluster::{Cluster, Node, Route};
 use crate::views::common::sheet::Spot;
+use crate::views::common::tint;
 
 /// The number of recent actions that are searched for a crash.
 const ACTIONS_MAX: usize = 1_000;
@@ -41,7 +43,10 @@ pub(super) fn draw_columns(cluster: &mut Cluster<'_>, scene: &Scene<'_>, layout:
         let text = best_fit(&wordings, layout.font, weight, layout.pitch - 2.0);
         cluster.sheet.list.label(layout.roles.at(x, 0.5), text, layout.font, weight, Align::Middle, ink);
         if let Some(holding) = scene.holdings.at(node).next() {
-            draw_card(cluster, scene, layout, holding, x);
+            match model.pacing.synced.iter().find(|disk| disk.node == *node && model.focus.shows(&DISKS)) {
+                Some(disk) => draw_memory_and_disk(cluster, layout, holding, disk, card),
+                None => draw_card(cluster, scene, layout, holding, x),
+            }
             cluster.sheet.spots.push(Spot::area(card, description, Selection::Node(node.clone())));
         }
     }
@@ -57,6 +62,7 @@ fn trouble(model: &Model, view: &NodeView, faults: &[Fault]) -> Option<Vec<&'sta
         _ if model.failure(&view.node).is_some() => Some(vec![model.absence(&view.node)]),
         ProcessState::Crashed if has_lost_disk(model, &view.node) => Some(vec!["crashed, disk lost", "disk lost"]),
         ProcessState::Crashed => Some(vec!["crashed"]),
+        ProcessState::Stopped if faults::has_left(&model.view, view) => None,
         ProcessState::Stopped => Some(vec!["stopped"]),
         ProcessState::Running if faults.iter().any(is_cut_off) => Some(vec!["partitioned", "cut off"]),
         ProcessState::Running => model.host_faults(&view.node).next().map(|fault| vec![fault.title()]),
@@ -90,20 +96,48 @@ fn role(model: &Model, scene: &Scene<'_>, node: &NodeId) -> (Vec<&'static str>, 
     }
 }
 
+fn fill(list: &mut DrawList, model: &Model, versions: &[VersionView], card: Area, layout: &Layout<'_>) {
+    if versions.iter().any(|version| version.value.is_some()) {
+        tint::fill(list, model, &parts::siblings(versions, usize::MAX), card, 0.45 * layout.unit);
+    }
+}
+
+/// Draws a box for what a node has in memory, and one for what it has synced.
+fn draw_memory_and_disk(
+    cluster: &mut Cluster<'_>,
+    layout: &Layout<'_>,
+    holding: &Holding<'_>,
+    disk: &SyncedState,
+    card: Area,
+) {
+    let (model, node) = (cluster.model, holding.node);
+    let in_memory = if model.runs(node) { holding.versions } else { &[] };
+    let (upper, lower) = card.split_rows(0.5, 3.0);
+    for (place, versions, area, dash) in
+        [("memory", in_memory, upper, &[4.0, 3.0][..]), ("disk", &disk.versions, lower, &[])]
+    {
+        let list = &mut cluster.sheet.list;
+        fill(list, model, versions, area, layout);
+        list.push(area.rounded(0.45 * layout.unit), Style::stroke(Token::Ink2, 1.5).dashed(dash));
+        let text = format!("{place}: {}", values(versions));
+        let label = fit(&text, layout.font, 600, area.width - 4.0);
+        list.label(area.center(), label, layout.font, 600, Align::Middle, Token::OnSegment);
+        cluster.sheet.words.push(format!("{node}’s {text}."));
+    }
+}
+
 fn draw_card(cluster: &mut Cluster<'_>, scene: &Scene<'_>, layout: &Layout<'_>, holding: &Holding<'_>, x: f64) {
     let (model, list) = (cluster.model, &mut cluster.sheet.list);
     let card = layout.cards.column(x, layout.card_width).rounded(0.45 * layout.unit);
     let freshness = holding.freshness;
-    let (outline, tint, ink) = match freshness {
-        _ if holding.hint_for.is_some() => (Style::stroke(Token::HintLine, 2.0), Some(Token::Hint), Token::OnSegment),
-        Freshness::Newest => (Style::stroke(Token::Ink, 2.0), Some(Token::Node2), Token::OnSegment),
-        _ if freshness.is_behind() => (Style::stroke(Token::Lost, 2.0).dashed(&[6.0, 4.0]), None, Token::Lost),
-        _ => (Style::stroke(Token::Faint, 1.5), None, Token::Ink3),
+    let (outline, ink) = match freshness {
+        _ if holding.hint_for.is_some() => (Style::stroke(Token::Ink, 2.0).dashed(&[1.5, 4.0]), Token::OnSegment),
+        Freshness::Newest => (Style::stroke(Token::Ink, 2.0), Token::OnSegment),
+        _ if freshness.is_behind() => (Style::stroke(Token::Lost, 2.0).dashed(&[6.0, 4.0]), Token::OnSegment),
+        _ => (Style::stroke(Token::Faint, 1.5), Token::Ink3),
     };
     list.push(card.clone(), Style::fill(Token::Stage));
-    if let Some(tint) = tint {
-        list.push(card.clone(), Style::fill(tint).opacity(if tint == Token::Hint { 0.22 } else { 0.13 }));
-    }
+    fill(list, model, holding.versions, layout.cards.column(x, layout.card_width), layout);
     list.push(card, outline);
     let owners: Vec<_> = scene.holdings.at(holding.node).filter_map(|other| other.hint_for).collect();
     let lacks_replicas = scene.holdings.replicas.iter().any(|held| model.failure(held.node).is_some());
@@ -121,14 +155,13 @@ fn draw_card(cluster: &mut Cluster<'_>, scene: &Scene<'_>, layout: &Layout<'_>, 
     } else {
         layout.large_font
     };
-    let value_ink = if tint.is_some() { Token::OnSegment } else { Token::Ink2 };
     list.label(
         layout.cards.at(x, 0.33),
         fit(&values(holding.versions), size, 700, width),
         size,
         700,
         Align::Middle,
-        value_ink,
+        Token::OnSegment,
     );
     let state = best_fit(&wordings, layout.font, 400, width);
     list.label(layout.cards.at(x, 0.74), state, layout.font, 400, Align::Middle, ink);

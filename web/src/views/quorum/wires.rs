@@ -7,16 +7,24 @@ use quorate_core::view::LinkView;
 
 use super::layout::Layout;
 use super::messages::{Delivery, Purpose, Request};
+use super::scene::Scene;
 use crate::render::draw_list::{Align, Point, Style, Token};
 use crate::render::path::Path;
 use crate::render::text_box::best_fit;
 use crate::views::cluster::{Cluster, Label, Message};
+use crate::views::common::tint;
 
 /// For each lane, the distance of its branches from the centre of a disc, in radii. The client's line has the centre.
 const PORTS: [f64; 3] = [0.5, -0.5, 0.9];
 
 /// Draws requests, given newest first. `links` are the faulty links.
-pub(super) fn draw(cluster: &mut Cluster<'_>, requests: &[&Request<'_>], layout: &Layout<'_>, links: &[LinkView]) {
+pub(super) fn draw(
+    cluster: &mut Cluster<'_>,
+    scene: &Scene<'_>,
+    requests: &[&Request<'_>],
+    layout: &Layout<'_>,
+    links: &[LinkView],
+) {
     let (model, now) = (cluster.model, cluster.now);
     let (lanes, spacing) = lanes(requests, layout);
     let widest_port = PORTS[..lanes.len()].iter().fold(0.0, |widest, port| port.abs().max(widest));
@@ -40,8 +48,10 @@ pub(super) fn draw(cluster: &mut Cluster<'_>, requests: &[&Request<'_>], layout:
     }
     // The part of a lane that wires share belongs to the shortest, whose label is above it.
     wires.sort_by(|one, other| other.1.length().total_cmp(&one.1.length()));
+    let written = scene.write.as_ref().and_then(|set| tint::of_write(model, set.operation));
     for (request, path) in wires {
-        let style = Style::stroke(colour(request.purpose), (0.12 * layout.unit).max(1.6));
+        let is_write = matches!(request.purpose, Purpose::Write | Purpose::Hint);
+        let style = Style::stroke(written.filter(|_| is_write).unwrap_or(Token::Ink2), (0.12 * layout.unit).max(1.6));
         let along =
             |arrow, path| Message { path: Some(path), ..Message::of(model, arrow, now).arrow(style, Label::None) };
         let response = request.response.map(|arrow| Message { stays: false, ..along(arrow, path.reversed()) });
@@ -58,7 +68,7 @@ fn lanes<'a>(requests: &[&'a Request<'a>], layout: &Layout<'_>) -> (Vec<Vec<&'a 
     let has_columns = |request: &Request<'_>| layout.x_of(request.from).is_some() && layout.x_of(request.to).is_some();
     for &request in requests.iter().filter(|request| has_columns(request)) {
         let shares_lane =
-            |other: &Request<'_>| other.from == request.from && colour(other.purpose) == colour(request.purpose);
+            |other: &Request<'_>| other.from == request.from && lane_of(other.purpose) == lane_of(request.purpose);
         match lanes.iter().position(|lane| shares_lane(lane[0])) {
             Some(lane) if lanes[lane].iter().any(|other| other.to == request.to) => {}
             Some(lane) => lanes[lane].push(request),
@@ -97,13 +107,11 @@ fn label_height(layout: &Layout<'_>) -> f64 {
     0.4 * layout.unit + 1.1 * layout.font
 }
 
-/// Returns the colour of a purpose. Reads and writes have the colours of their sets.
-const fn colour(purpose: Purpose) -> Token {
+/// Returns the purpose with whose requests those of this one share a lane.
+const fn lane_of(purpose: Purpose) -> Purpose {
     match purpose {
-        Purpose::Forward => Token::Ink2,
-        Purpose::Read => Token::ClientLine,
-        Purpose::Write | Purpose::Hint => Token::CopyLine,
-        Purpose::Handoff => Token::HintLine,
-        Purpose::ReadRepair | Purpose::Repair => Token::RepairLine,
+        Purpose::Hint => Purpose::Write,
+        Purpose::ReadRepair => Purpose::Repair,
+        other => other,
     }
 }

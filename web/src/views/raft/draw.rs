@@ -101,6 +101,8 @@ fn words(group: &Group<'_>, tallies: &[Tally<'_>]) -> Vec<String> {
     let shown = logs::unfolded(group);
     for member in &group.members {
         words.push(members::describe(member));
+        let vote = members::voted_for(group, member);
+        words.extend((!vote.is_empty()).then(|| format!("{}’s {}", member.node, vote.join(" "))));
         let Some(state) = member.state else { continue };
         let entries = state.log.iter().filter(|entry| shown.contains(&entry.index));
         words.extend(entries.map(|entry| raft_log::describe_entry(state, entry)));

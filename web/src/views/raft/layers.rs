@@ -20,7 +20,11 @@ pub(super) const COUNTDOWN: Layer = Layer { name: "countdown", label: None, is_d
 pub(super) const COMMIT_INDEX: Layer = Layer { name: "commit_index", label: None, is_default: false };
 /// An eventual and a strong key on both sides of a partition, instead of all other layers.
 pub(crate) const SIDES: Layer = Layer { name: "sides", label: None, is_default: false };
+/// Each member's vote, in memory and on disk. Only an exercise knows the difference.
+pub(super) const VOTED_FOR: Layer = Layer { name: "voted_for", label: None, is_default: false };
+/// The entries that are not on disk yet.
+pub(super) const DISKS: Layer = Layer { name: "disks", label: None, is_default: false };
 
 /// Every layer.
-pub(super) const ALL: [Layer; 9] =
-    [SUMMARY, TIMERS, HEARTBEATS, VOTES, REPLICATION, CLIENT, COUNTDOWN, COMMIT_INDEX, SIDES];
+pub(super) const ALL: [Layer; 11] =
+    [SUMMARY, TIMERS, HEARTBEATS, VOTES, REPLICATION, CLIENT, COUNTDOWN, COMMIT_INDEX, SIDES, VOTED_FOR, DISKS];

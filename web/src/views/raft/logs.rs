@@ -13,12 +13,10 @@ use crate::model::{Selection, raft_log};
 use crate::render::area::Area;
 use crate::render::draw_list::{Align, DrawList, Point, Style, Token};
 use crate::render::labels::Line;
-use crate::render::text_box::{fit, text_width};
-use crate::views::common::node_badge;
+use crate::render::text_box::{best_fit, fit, text_width};
 use crate::views::common::sheet::{Sheet, Spot};
+use crate::views::common::{node_badge, tint};
 
-/// The tints of consecutive terms.
-const TERM_TINTS: [Token; 5] = [Token::Gossip, Token::Client, Token::Copy, Token::Repair, Token::Hint];
 /// The width that is kept free for a remark at the end of a row, in font sizes.
 const REMARK: f64 = 7.4;
 
@@ -44,7 +42,11 @@ impl Columns {
         let pitch = (widths.fold(0.0, f64::max) + font).clamp(least, (space / 2.0).clamp(least, font * 9.0));
         let count = (1..=10_u32).rfind(|count| f64::from(*count) * pitch <= space + 0.5).unwrap_or(1);
         let first = (*wanted.start()).max((wanted.end() + 1).saturating_sub(count.into()));
-        Self { indices: first..=*wanted.end(), stub, left, pitch }
+        // The subject of a step stays in sight, even if later entries are folded instead.
+        let is_subject = |entry: &&EntryView| group.model.focus.subject.contains(&entry_label(&entry.content));
+        let logs = group.members.iter().filter_map(|member| member.state).flat_map(|state| &state.log);
+        let first = logs.filter(is_subject).map(|entry| entry.index).fold(first, u64::min);
+        Self { indices: first..=(*wanted.end()).min(first + u64::from(count) - 1), stub, left, pitch }
     }
 
     fn left_of(&self, index: u64) -> f64 {
@@ -118,7 +120,7 @@ fn draw_timer(list: &mut DrawList, group: &Group<'_>, member: &Member<'_>, row: 
     let left = member.timer.map(|timer| timer.due_at.since(now));
     let width = (row.width - 5.5 * font) * left.unwrap_or_default().as_secs_f64() / lengths.fold(1.0, f64::max).ceil();
     let bar = Area::new(row.left, row.center().y - 0.5 * font, width, font);
-    list.push(bar.rounded(width.min(font) / 4.0), Style::fill(node_badge::colour(group.model, member.node)));
+    list.push(bar.rounded(width.min(font) / 4.0), Style::fill(Token::Node2));
     let text = left.map_or_else(|| member.role.into(), |left| format!("{} ms", left.as_millis()));
     list.label(bar.at(bar.right() + 0.4 * font, 0.5), text, font, 400, Align::Start, Token::Ink2);
 }
@@ -151,7 +153,14 @@ fn draw_row(sheet: &mut Sheet, group: &Group<'_>, member: &Member<'_>, columns: 
         sheet.spots.push(Spot::area(area, says, selects()));
     }
     let (left, last) = (columns.left_of(state.last + 1), member.entry(state.last));
-    if let Some(entry) = overwritten(group, member).filter(|entry| columns.indices.contains(&entry.index)) {
+    if let Some(folded @ 1..) = state.last.checked_sub(*columns.indices.end()) {
+        let left = columns.left_of(columns.indices.end() + 1);
+        remark(&mut sheet.list, left + font * 0.3, &format!("{folded} more"), Token::Ink2);
+    } else if group.model.focus.shows(&layers::DISKS) && state.saved < state.last {
+        let wordings = [format!("{} only in memory", state.saved + 1), "in memory".into()];
+        let text = best_fit(&wordings, font, 400, row.right() - left - font * 0.3);
+        remark(&mut sheet.list, left + font * 0.3, &text, Token::WarningLine);
+    } else if let Some(entry) = overwritten(group, member).filter(|entry| columns.indices.contains(&entry.index)) {
         draw_overwritten(&mut sheet.list, entry, cell(left, (row.right() - left).min(font * REMARK)), font);
     } else if shows_own_commit {
         remark(&mut sheet.list, left + font * 0.3, &format!("commit index {}", state.committed), Token::Ink2);
@@ -178,9 +187,9 @@ pub(super) fn overwritten<'a>(group: &Group<'a>, member: &Member<'_>) -> Option<
 }
 
 fn draw_entry(list: &mut DrawList, entry: &EntryView, is_committed: bool, area: Area, font: f64) {
-    let tint = TERM_TINTS[usize::try_from(entry.term.saturating_sub(1) % 5).unwrap_or_default()];
+    let tint = tint::of_term(entry.term);
     let shape = area.rounded(font * 0.4);
-    list.push(shape.clone(), Style::fill(tint).opacity(if is_committed { 0.28 } else { 0.1 }));
+    list.push(shape.clone(), Style::fill(tint).opacity(if is_committed { tint::BEHIND_TEXT } else { 0.16 }));
     let outline = Style::stroke(Token::Ink, font / 10.0);
     list.push(shape, if is_committed { outline } else { Style::stroke(Token::Ink2, 1.3).dashed(&[5.0, 4.0]) });
     draw_lines(list, lines(entry, font), area);
@@ -199,12 +208,12 @@ fn draw_lines(list: &mut DrawList, lines: [Line; 2], area: Area) {
     }
 }
 
-/// Draws an entry that has been removed, struck through.
+/// Draws an entry that has been removed, struck through, with the index that another has taken.
 fn draw_overwritten(list: &mut DrawList, entry: &EntryView, area: Area, font: f64) {
     list.push(area.rounded(font * 0.4), Style::stroke(Token::Lost, 1.3).dashed(&[5.0, 4.0]));
     let label = Line::new(entry_label(&entry.content), font, 700, Token::Lost).within(area.width - font);
     let half = text_width(&label.text, font, 700) / 2.0 + 2.0;
-    draw_lines(list, [label, Line::new("overwritten", font, 400, Token::Lost)], area);
+    draw_lines(list, [label, Line::new(format!("was at {}", entry.index), font, 400, Token::Lost)], area);
     let end = |side: f64| Point::new(area.center().x + side * half, area.center().y - 0.54 * font - side * 2.0);
     list.line(end(-1.0), end(1.0), Style::stroke(Token::Lost, 1.3));
 }

@@ -1,5 +1,6 @@
 //! The members in a circle, each with its role, term, election timer and vote.
 
+use quorate_core::id::NodeId;
 use std::f64::consts::TAU;
 use std::time::Duration;
 
@@ -14,7 +15,7 @@ use crate::render::area::Area;
 use crate::render::draw_list::{Shape, Style, Token};
 use crate::render::labels::Line;
 use crate::views::cluster::{Cluster, Node, Route};
-use crate::views::common::node_badge;
+use crate::views::common::tint;
 
 /// The time that a full ring stands for. All rings share it, so the shortest one expires first.
 const FULL_RING: Duration = Duration::from_secs(1);
@@ -29,8 +30,10 @@ pub(super) fn draw(cluster: &mut Cluster<'_>, group: &Group<'_>, area: Area, ele
     for (member, &(at, _)) in group.members.iter().zip(&circle.places) {
         let list = &mut cluster.sheet.list;
         let ring = Shape::Disc(at, circle.timer_radius);
+        let term = member.live().map_or(Token::Stage, |state| tint::of_term(state.term));
+        list.push(ring.clone(), Style::fill(term).opacity(0.55));
         if member.has_role(RaftRole::Leader) {
-            list.push(ring, Style::stroke(node_badge::colour(group.model, member.node), circle.radius * 0.2));
+            list.push(ring, Style::stroke(term, circle.radius * 0.24));
         } else if let Some(timer) = member.timer.filter(|_| group.model.focus.shows(&layers::TIMERS)) {
             let left = timer.due_at.since(now).div_duration_f64(timer.due_at.since(timer.reset_at).max(FULL_RING));
             let (width, end) = (circle.radius * 0.16, TAU * left.min(0.999));
@@ -44,6 +47,7 @@ pub(super) fn draw(cluster: &mut Cluster<'_>, group: &Group<'_>, area: Area, ele
     for (member, &(at, side)) in group.members.iter().zip(&circle.places) {
         let note = fault_note(group, member).or_else(|| vote_note(member, election));
         let mut note = note.or_else(|| timer_note(group, member, now)).unwrap_or((Vec::new(), Token::Ink2));
+        note.0.splice(..0, voted_for(group, member));
         note.0.extend(suspicion(group, member).filter(|_| !cluster.is_scripted()));
         let gap = circle.timer_radius + font * if side == 0.0 { 0.3 } else { 0.5 };
         _ = captions(group, member, note, font)
@@ -63,7 +67,7 @@ pub(super) fn describe(member: &Member<'_>) -> String {
 }
 
 /// Returns the ways to write a member's caption, from the most complete to the smallest.
-fn captions(group: &Group<'_>, member: &Member<'_>, (mut notes, colour): Note, font: f64) -> [Vec<Line>; 6] {
+fn captions(group: &Group<'_>, member: &Member<'_>, (mut notes, colour): Note, font: f64) -> [Vec<Line>; 7] {
     let is_active = member.has_role(RaftRole::Leader) || member.has_role(RaftRole::Candidate);
     let head = |text: &str| if is_active { Line::title(text, font) } else { Line::detail(text, font) };
     if member.node.as_str().len() > 2 && group.model.is_real {
@@ -74,11 +78,23 @@ fn captions(group: &Group<'_>, member: &Member<'_>, (mut notes, colour): Note, f
     [
         [head(&title)].into_iter().chain(notes.iter().map(|text| note(text))).collect(),
         vec![head(&title), note(&all)],
+        title.split(", ").map(head).chain(notes.iter().take(2).map(|text| note(text))).collect(),
         title.split(", ").map(head).chain(first).collect(),
         vec![head(&format!("{title}; {all}"))],
         vec![head(&title)],
         vec![head(member.role)],
     ]
+}
+
+/// Returns the lines with a member's `votedFor` in memory and on disk.
+pub(super) fn voted_for(group: &Group<'_>, member: &Member<'_>) -> Vec<String> {
+    let disk = group.model.pacing.synced.iter().find(|disk| disk.node == *member.node);
+    let Some(disk) = disk.filter(|_| group.model.focus.shows(&layers::VOTED_FOR)) else { return Vec::new() };
+    let vote = member.state.and_then(|state| state.vote.as_ref());
+    let name = |vote: Option<&NodeId>| vote.map_or_else(|| "none".into(), ToString::to_string);
+    let in_memory = member.live().map(|_| format!("votedFor: {},", name(vote)));
+    let label = if in_memory.is_some() { "on disk" } else { "votedFor on disk" };
+    in_memory.into_iter().chain([format!("{label}: {}", name(vote.filter(|_| disk.has_vote)))]).collect()
 }
 
 fn fault_note(group: &Group<'_>, member: &Member<'_>) -> Option<Note> {
@@ -117,11 +133,11 @@ fn vote_note(member: &Member<'_>, election: &[&CampaignView]) -> Option<Note> {
     let candidate = &campaign.candidate;
     let refused = |reason: &str| (vec![format!("refused {candidate}:"), reason.into()], Token::Lost);
     Some(match decision {
-        VoteDecision::Granted if campaign.is_pre_vote => (vec![format!("would vote for {candidate}")], Token::Quorum),
+        VoteDecision::Granted if campaign.is_pre_vote => (vec![format!("would vote for {candidate}")], Token::Ink),
         VoteDecision::Granted if state.term == campaign.term && state.vote.is_none() => {
             (vec!["forgot its vote".into(), format!("for {candidate}")], Token::Lost)
         }
-        VoteDecision::Granted => (vec![format!("voted for {candidate}")], Token::Quorum),
+        VoteDecision::Granted => (vec![format!("voted for {candidate}")], Token::Ink),
         VoteDecision::AlreadyVoted(other) => {
             let other = if other == member.node { "itself" } else { other.as_str() };
             (vec![format!("voted for {other},"), format!("so refused {candidate}")], Token::Ink2)

@@ -1,5 +1,6 @@
 //! Chooses and labels the Raft messages to show: those in flight, the votes of an election, and the latest appends.
 
+use quorate_core::id::NodeId;
 use std::time::Duration;
 
 use quorate_core::event::MessageKind;
@@ -10,10 +11,11 @@ use quorate_core::view::{
 
 use super::group::{Group, entry_label};
 use super::{layers, logs};
+use crate::model::Model;
 use crate::model::trace::Arrow;
 use crate::render::draw_list::{Style, Token};
 use crate::views::cluster::{Cluster, Label, Message, State, in_flight};
-use crate::views::common::node_badge;
+use crate::views::common::tint;
 
 /// The time for which replicated entries stay on display, outside demos.
 const ENTRIES_SHOWN_FOR: Duration = Duration::from_secs(1);
@@ -24,7 +26,7 @@ pub(super) fn add(cluster: &mut Cluster<'_>, group: &Group<'_>, election: &[&Cam
     for campaign in election {
         for ballot in campaign.ballots.iter().filter(|ballot| ballot.is_received) {
             let is_granted = ballot.decision == Some(VoteDecision::Granted);
-            let style = if is_granted { Style::stroke(Token::Quorum, 2.5) } else { Style::stroke(Token::Faint, 1.5) };
+            let style = if is_granted { Style::stroke(Token::Ink, 2.5) } else { Style::stroke(Token::Faint, 1.5) };
             let vote = Message::delivered(&ballot.voter, &campaign.candidate, style, Label::Vote(is_granted));
             cluster.messages.push(vote);
         }
@@ -61,6 +63,12 @@ pub(super) fn add(cluster: &mut Cluster<'_>, group: &Group<'_>, election: &[&Cam
     }
 }
 
+/// Returns the style of a member's message, in the colour of its term.
+fn style_of(model: &Model, from: &NodeId) -> Style {
+    let sender = model.view.strong.as_ref().and_then(|group| group.member(from));
+    Style::stroke(sender.map_or(Token::Ink2, |sender| tint::of_term(sender.term)), 2.0)
+}
+
 /// Returns an `AppendEntries` that has arrived or was lost, or its ack once the leader has that.
 fn append(group: &Group<'_>, message: &RaftMessageView, now: Time) -> Option<Message> {
     let (focus, RaftMessageView { from, to, .. }) = (&group.model.focus, message);
@@ -79,7 +87,7 @@ fn append(group: &Group<'_>, message: &RaftMessageView, now: Time) -> Option<Mes
             let is_awaited = matches!(&entry.wait, Some(WaitView::Votes { of, .. }) if of.contains(to));
             let is_saved = group.view.member(to).is_some_and(|state| state.saved >= last);
             if is_saved && !is_awaited && message.lost_at.is_none() {
-                let style = Style::stroke(Token::Quorum, 2.0);
+                let style = Style::stroke(Token::Ink, 2.0);
                 return Some(Message::delivered(to, from, style, Label::Content("ack".into())));
             }
             entry_label(&entry.content)
@@ -87,7 +95,7 @@ fn append(group: &Group<'_>, message: &RaftMessageView, now: Time) -> Option<Mes
         RaftMessageContent::Heartbeat if focus.shows(&layers::HEARTBEATS) && is_of_step => "heartbeat".into(),
         _ => return None,
     };
-    let style = Style::stroke(node_badge::colour(group.model, from), 2.0);
+    let style = style_of(group.model, from);
     let state = message.lost_at.map_or(State::Delivered, |_| State::Lost);
     let is_dropped = state == State::Lost && group.model.runs(to);
     Some(Message { state, is_dropped, ..Message::delivered(from, to, style, Label::Content(label)) })
@@ -99,7 +107,7 @@ fn moving_heartbeat(cluster: &Cluster<'_>, message: &RaftMessageView) -> Option<
     else {
         return None;
     };
-    let arrow = Message::delivered(from, to, Style::stroke(node_badge::colour(cluster.model, from), 2.0), Label::None);
+    let arrow = Message::delivered(from, to, style_of(cluster.model, from), Label::None);
     let share = cluster.now.since(*sent_at).div_duration_f64(due_at.since(*sent_at));
     let is_shown = cluster.is_scripted() && cluster.model.focus.shows(&layers::HEARTBEATS) && share > 0.05;
     let path = cluster.path(&arrow.from, &arrow.to).filter(|_| is_shown)?.part(0.0, share.min(1.0));
@@ -135,6 +143,6 @@ fn moving(group: &Group<'_>, arrow: &Arrow, now: Time) -> Option<Message> {
         RaftMessageContent::Heartbeat if !is_scripted => (layers::HEARTBEATS, Label::None),
         _ => return None,
     };
-    let (style, stays) = (Style::stroke(node_badge::colour(group.model, from), 2.0), !matches!(label, Label::None));
+    let (style, stays) = (style_of(group.model, from), !matches!(label, Label::None));
     focus.shows(&layer).then(|| Message { style, stays, label, ..Message::of(group.model, arrow, now) })
 }

@@ -18,11 +18,11 @@ pub(super) fn action(OperationView { operation, key, value, .. }: &OperationView
 pub(super) fn response(model: &Model, operation: &OperationView) -> (String, Token) {
     match &operation.outcome {
         None => ("waiting".into(), Token::Ink2),
-        Some(OutcomeView::Written) => ("acknowledged".into(), Token::Quorum),
+        Some(OutcomeView::Written) => ("acknowledged".into(), Token::Ink),
         Some(OutcomeView::Failed { code, .. }) => (format!("failed, {}", code.replace('_', " ")), Token::Lost),
         Some(OutcomeView::Found(_)) => {
             let (summary, class) = outcome::summary(operation, &model.operations);
-            (summary, if class == "ok" { Token::Quorum } else { Token::Lost })
+            (summary, if class == "ok" { Token::Ink } else { Token::Lost })
         }
     }
 }

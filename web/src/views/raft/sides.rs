@@ -14,6 +14,7 @@ use crate::text::format;
 use crate::views::cluster::{Cluster, Node, Route, idle_clients};
 use crate::views::common::drawing::{Facts, Size};
 use crate::views::common::sheet::{Sheet, Spot};
+use crate::views::common::tint;
 
 /// The kinds of key: the name, and whether it is strong.
 const KINDS: [(&str, bool); 2] = [("eventual", false), ("strong", true)];
@@ -94,7 +95,9 @@ fn draw_band(sheet: &mut Sheet, group: &Group<'_>, (kind, is_strong): (&str, boo
         let cell = Area::around(at, (pitch - 16.0).min(6.5 * font), band.height * 0.28);
         sheet.words.push(format!("The {title} at {node}: {value}."));
         sheet.list.push(cell.rounded(0.4 * font), Style::stroke(Token::Ink2, 1.5).filled(Token::Stage));
-        Line::title(value, large).within(cell.width - 2.0).draw(&mut sheet.list, at);
+        let values: Vec<_> = value.trim_start_matches("hint: ").split(" | ").collect();
+        tint::fill(&mut sheet.list, group.model, &values, cell, 0.4 * font);
+        Line::title(value, large).coloured(Token::OnSegment).within(cell.width - 2.0).draw(&mut sheet.list, at);
     }
     let sides = band.split_rows(0.58, 0.0).1.split_columns((count / 2) as f64 / count as f64, 0.0);
     for (request, area) in requests(group, is_strong).into_iter().zip(<[_; 2]>::from(sides)) {

@@ -65,7 +65,7 @@ fn of_campaign<'a>(group: &Group<'_>, campaign: &'a CampaignView) -> Tally<'a> {
     let (detail, colour) = if !reasons.is_empty() {
         (reasons.join("; "), Token::Lost)
     } else if campaign.is_won {
-        (format!("a majority of {}", group.voters().count()), Token::Quorum)
+        (format!("a majority of {}", group.voters().count()), Token::Ink)
     } else if campaign.is_pre_vote {
         (format!("a poll before it starts term {}", campaign.term), Token::Ink2)
     } else {
@@ -128,7 +128,7 @@ pub(super) fn of_committed<'a>(group: &Group<'a>) -> Option<Tally<'a>> {
         format!("{count} of {voters} have it; {majority} needed")
     };
     let title = format!("{} is committed", label(entry));
-    Some(Tally { supporters, refused: 0, title, detail, colour: Token::Quorum })
+    Some(Tally { supporters, refused: 0, title, detail, colour: Token::Ink })
 }
 
 fn label(entry: &EntryView) -> String {
@@ -158,7 +158,7 @@ pub(super) fn draw(sheet: &mut Sheet, group: &Group<'_>, tallies: &[Tally<'_>], 
         let from = Point::new(area.left, middle - radius - pad * 1.4);
         let to = Point::new(area.left + majority * pitch + 2.0 * pad, middle + radius + pad * 1.4);
         let is_met = tally.supporters.len() as f64 >= majority;
-        let style = if is_met { Style::stroke(Token::Quorum, 2.0) } else { Style::stroke(Token::Ink3, 1.2) };
+        let style = if is_met { Style::stroke(Token::Ink, 2.0) } else { Style::stroke(Token::Ink3, 1.2) };
         sheet.list.push(Shape::Rounded(from, to, radius + pad), style);
         for slot in 0..slots {
             let beyond = if slot as f64 >= majority { 2.0 * pad } else { 0.0 };

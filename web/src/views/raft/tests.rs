@@ -162,11 +162,18 @@ fn a_deposed_leader_shows_the_entry_that_it_lost() {
     world.apply(&split(&["A"]));
     put(&mut world, "x", "3");
     run_until(&mut world, |view| group(view).leader().is_some_and(|leader| leader.term > 1));
-    assert!(shows(&world, "uncommitted") && shows(&world, "x=3") && !shows(&world, "overwritten"));
+    assert!(
+        shows(&world, "uncommitted")
+            && shows(&world, "x=3")
+            && !sheet(&model(&world), SIZES[5]).list.words().any(|word| word.starts_with("was at "))
+    );
     world.apply(&Action::Heal);
     run_until(&mut world, |view| !activity(view).overwritten.is_empty());
     assert_eq!(["A", "B", "C"].map(|name| fact(&world, &format!("overwritten.{name}"))), ["x=3", "", ""]);
-    assert!(fact(&world, "log.A").starts_with("no-op") && shows(&world, "overwritten"));
+    assert!(
+        fact(&world, "log.A").starts_with("no-op")
+            && sheet(&model(&world), SIZES[5]).list.words().any(|word| word.starts_with("was at "))
+    );
     assert_readable(&model(&world));
 }
 

@@ -99,7 +99,7 @@ fn ranges<'a>(ring: &'a RingView, change: Option<&Change<'a>>, layout: &Layout) 
 
 /// Writes the owner's name on a range, if it fits.
 fn name(list: &mut DrawList, model: &Model, layout: &Layout, range: &Range<'_>) {
-    let (text, font) = (format::badge(range.owner.as_str()), layout.font);
+    let (text, font) = (&format::badge(range.owner.as_str()), layout.font);
     let extent = text_width(text, font, 700).max(font);
     let fits = (range.end - range.start) * layout.inner >= extent * 1.6 && layout.outer - layout.inner >= extent * 1.1;
     let is_dimmed = matches!(&model.selection, Selection::Node(selected) if selected != range.owner);

@@ -67,10 +67,10 @@ impl State {
     const fn token(self) -> Token {
         match self {
             Self::Well => Token::Node2,
-            Self::Changing => Token::RepairLine,
+            Self::Changing => Token::Ink2,
             Self::Stopped => Token::Faint,
             Self::Owner => Token::Ink,
-            Self::Suspected => Token::CopyLine,
+            Self::Suspected => Token::WarningLine,
             Self::Down => Token::Lost,
         }
     }

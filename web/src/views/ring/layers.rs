@@ -18,7 +18,7 @@ pub(super) const KEYS: Layer = Layer { name: "keys", label: Some("Keys"), is_def
 /// The clockwise walk from the selected key to its replicas.
 pub(super) const WALK: Layer = Layer { name: "walk", label: None, is_default: true };
 /// Each node's share of the ring.
-pub(super) const SHARES: Layer = Layer { name: "shares", label: Some("Shares"), is_default: true };
+pub(super) const SHARES: Layer = Layer { name: "shares", label: Some("Shares"), is_default: false };
 /// The ranges and keys that changed their owner at the last layout change.
 pub(super) const MOVES: Layer = Layer { name: "moves", label: Some("Moved ranges"), is_default: true };
 /// A chart of the keys that moved, beside those that hash mod N would move.
@@ -34,9 +34,12 @@ pub(super) const BACKGROUND: Layer =
 /// The healthy links. Faulty ones are always drawn with the nodes.
 pub(super) const LINKS: Layer = Layer { name: "links", label: Some("Links"), is_default: true };
 
+/// With several regions, each replica's value instead of the rings.
+pub(crate) const VALUES: Layer = Layer { name: "values", label: None, is_default: false };
+
 /// All layers.
-pub(super) const ALL: [Layer; 12] =
-    [NODES, RANGES, TOKENS, KEYS, WALK, SHARES, MOVES, COMPARISON, MODULO, REQUESTS, BACKGROUND, LINKS];
+pub(super) const ALL: [Layer; 13] =
+    [NODES, RANGES, TOKENS, KEYS, WALK, SHARES, MOVES, COMPARISON, MODULO, REQUESTS, BACKGROUND, LINKS, VALUES];
 
 /// Returns true if ranges and keys have the colours of their owners.
 pub(super) fn is_coloured(model: &Model) -> bool {

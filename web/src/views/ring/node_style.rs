@@ -6,6 +6,7 @@ use quorate_core::id::NodeId;
 use quorate_core::view::{NodeView, StrongView, VersionView};
 
 use super::rebalancing;
+use crate::model::faults;
 use crate::model::faults::HostFault;
 use crate::model::node_status::is_reporting;
 use crate::model::parts;
@@ -75,6 +76,7 @@ pub(crate) fn face_of(model: &Model, node: &NodeView) -> Face {
     let (title, detail) = match standing {
         _ if model.failure(name).is_some() => (format::sentence(model.absence(name)), replica),
         NodeStatus::Crashed => ("Crashed".into(), replica),
+        NodeStatus::Stopped if faults::has_left(&model.view, node) => ("Left".into(), "the cluster".into()),
         NodeStatus::Stopped => ("Stopped".into(), "gracefully".into()),
         NodeStatus::NotReady if !is_reporting(node) => ("Not reporting".into(), String::new()),
         NodeStatus::NotReady => ("Not ready".into(), String::new()),

@@ -5,19 +5,22 @@ use std::f64::consts::{PI, TAU};
 use quorate_core::id::NodeId;
 use quorate_core::time::Time;
 
-use super::layers::{KEYS, LINKS, REQUESTS};
+use super::layers::{KEYS, LINKS, REQUESTS, VALUES};
 use super::layout::{self, BEND, Layout};
 use super::ownership::Shares;
 use super::{band, keys, nodes, region_link, traffic, walk};
 use crate::model::Model;
+use crate::model::parts;
 use crate::model::regions::{RegionLink, RegionState};
 use crate::render::area::Area;
 use crate::render::draw_list::{Point, Style, Token};
 use crate::render::labels::Line;
 use crate::text::format;
+use crate::views::cluster::Node;
 use crate::views::cluster::{Cluster, Route, idle_clients};
 use crate::views::common::drawing::Size;
 use crate::views::common::sheet::Sheet;
+use crate::views::common::tint;
 
 /// The space for a link between regions that are side by side, and stacked, in multiples of the font size.
 const LINK_SPACE: (f64, f64) = (10.0, 3.2);
@@ -47,7 +50,13 @@ pub(super) fn draw(model: &Model, size: Size, now: Time) -> Sheet {
     let Some(layout) = layouts.pop() else { return cluster.finish() };
     let names = if has_clients { model.clients() } else { &[] };
     let place = |index: usize| {
-        let x = size.width * (index as f64 + 0.5) / names.len() as f64;
+        // The clients take turns among regions that are side by side.
+        let (panel, round) = (panels[index % panels.len()], index / panels.len());
+        let x = if panel.width < size.width / 2.0 {
+            panel.center().x - 5.5 * font * round as f64
+        } else {
+            size.width * (index as f64 + 0.5) / names.len() as f64
+        };
         Area::around(Point::new(x, size.height - 1.2 * font), 4.6 * font, 2.0 * font)
     };
     let clients: Vec<_> = (0..names.len()).map(place).collect();
@@ -82,6 +91,10 @@ fn draw_region(cluster: &mut Cluster<'_>, region: &RegionState, panel: Area) -> 
     let name = Line::title(region.view.name.as_str(), 1.2 * font).within(0.3 * panel.width);
     let lines: Vec<_> = [name].into_iter().chain(region.view.is_home.then(|| Line::detail("home", font))).collect();
     cluster.labels.write_beside(Point::new(panel.left, panel.top), 0.8 * font, &[0.75 * PI], &lines);
+    if model.focus.shows(&VALUES) {
+        draw_values(cluster, region, &members, panel);
+        return layout;
+    }
     cluster.labels.rings.push((layout.center, layout.inner, layout.outer));
     band::draw(cluster, ring, &layout, None);
     if model.focus.shows(&KEYS) {
@@ -97,6 +110,29 @@ fn draw_region(cluster: &mut Cluster<'_>, region: &RegionState, panel: Area) -> 
         cluster.link_all();
     }
     layout
+}
+
+/// Draws the nodes of a region in a row, each above its replica of the key.
+fn draw_values(cluster: &mut Cluster<'_>, region: &RegionState, members: &[usize], panel: Area) {
+    let (model, font) = (cluster.model, cluster.font);
+    let pitch = panel.width / members.len() as f64;
+    let radius = (panel.height * 0.1).clamp(font, 2.0 * font);
+    let y = panel.center().y - 0.5 * font;
+    cluster.route = Route::Row(y, 1.5 * font);
+    for (column, index) in members.iter().enumerate() {
+        let node = &model.view.nodes[*index].node;
+        let x = panel.left + (column as f64 + 0.5) * pitch;
+        cluster.node(Node::new(node, Point::new(x, y), radius));
+        let replica = region.key.iter().flat_map(|key| &key.replicas).find(|replica| replica.node == *node);
+        let values = replica.map(|replica| parts::siblings(&replica.versions, 20)).unwrap_or_default();
+        let card = Area::around(Point::new(x, y + radius + 1.7 * font), (pitch - font).min(9.0 * font), 2.2 * font);
+        tint::fill(&mut cluster.sheet.list, model, &values, card, 0.4 * font);
+        cluster.sheet.list.push(card.rounded(0.4 * font), Style::stroke(Token::Ink3, 1.3));
+        let text = if values.is_empty() { "–".into() } else { values.join(" | ") };
+        cluster.sheet.words.push(format!("{node} holds {text}."));
+        let line = Line::title(text, font).coloured(Token::OnSegment).within(card.width - 2.0);
+        line.draw(&mut cluster.sheet.list, card.center());
+    }
 }
 
 /// Fits a ring with its nodes into a panel. None is at the top, which leaves more space for their captions.

@@ -178,9 +178,11 @@ fn nodes_show_their_status_and_their_share() {
     let fixture = cluster(5).down("D", ProcessState::Crashed).believed(&["A", "C", "E"], "B", State::Suspect);
     let list = drawn(&model(fixture));
     assert_words(&list, &["Crashed", "Suspected", "alice"]);
-    assert!(list.marks.iter().any(|mark| mark.style.fill == Some(Token::Copy)), "the sign of a suspect");
+    assert!(list.marks.iter().any(|mark| mark.style.fill == Some(Token::Warning)), "the sign of a suspect");
     for size in SIZES {
-        let list = draw(&model(cluster(5)), size, Time::ZERO).list;
+        let mut shown = model(cluster(5));
+        shown.focus.layers = Some(["nodes", "shares"].map(String::from).into());
+        let list = draw(&shown, size, Time::ZERO).list;
         assert!(list.words().filter(|word| word.ends_with("20 %")).count() >= 5, "{size:?}");
     }
 }

@@ -22,11 +22,15 @@ pub(super) fn draw(list: &mut DrawList, scene: &Scene<'_>, node: &NodeId) {
             continue;
         }
         let half = TICK / lanes.pitch();
-        list.line(lanes.place(tick, lane - half), lanes.place(tick, lane + half), Style::stroke(Token::HintLine, 1.4));
+        list.line(
+            lanes.place(tick, lane - half),
+            lanes.place(tick, lane + half),
+            Style::stroke(Token::WarningLine, 1.4),
+        );
         if !lanes.downward {
             let shown = Time(tick.0.saturating_add_signed(ahead_ms.saturating_mul(NS_PER_MS)));
             let at = lanes.place(tick, lane);
-            scene.note(Point::new(at.x, at.y - 7.0), format::moment(shown), 500, Align::Middle, Token::HintLine);
+            scene.note(Point::new(at.x, at.y - 7.0), format::moment(shown), 500, Align::Middle, Token::WarningLine);
         }
     }
 }

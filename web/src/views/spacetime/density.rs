@@ -60,7 +60,7 @@ fn bars(list: &mut DrawList, lanes: &Lanes, lane: f64, along: f64, bucket: Bucke
             list.push(Shape::Rect(near, far), Style::fill(token).opacity(0.8));
         }
     };
-    bar(bucket.story, -1.0, Token::CopyLine);
+    bar(bucket.story, -1.0, Token::Ink2);
     bar(bucket.gossip, 1.0, Token::Gossip);
     if bucket.lost {
         let at = lanes.turned(along + STEP / 2.0, across);

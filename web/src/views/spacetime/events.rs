@@ -39,10 +39,10 @@ fn mark(list: &mut DrawList, sign: EventSign, at: Point, size: f64, opacity: f64
     let hollow = |token| Style::stroke(token, 1.6).filled(Token::Stage).opacity(opacity);
     let glyph = |glyph| Shape::Glyph(glyph, at, size);
     match sign {
-        EventSign::OwnDisk => list.push(glyph(Glyph::Square), outlined(Token::Copy)),
-        EventSign::Hint { delivered: false } => list.push(glyph(Glyph::Diamond), outlined(Token::Hint)),
-        EventSign::Hint { delivered: true } => list.push(glyph(Glyph::Diamond), hollow(Token::HintLine)),
-        EventSign::Repair => list.push(glyph(Glyph::Pentagon), outlined(Token::Repair)),
+        EventSign::OwnDisk => list.push(glyph(Glyph::Square), outlined(Token::Node2)),
+        EventSign::Hint { delivered: false } => list.push(glyph(Glyph::Diamond), outlined(Token::Node)),
+        EventSign::Hint { delivered: true } => list.push(glyph(Glyph::Diamond), hollow(Token::Ink2)),
+        EventSign::Repair => list.push(glyph(Glyph::Pentagon), outlined(Token::Node2)),
         EventSign::Missed => list.push(Shape::Cross(at, size), Style::stroke(Token::Lost, 2.2)),
         EventSign::Clock => {
             let line = Style::stroke(Token::Ink, 1.3).opacity(opacity);
@@ -51,8 +51,8 @@ fn mark(list: &mut DrawList, sign: EventSign, at: Point, size: f64, opacity: f64
             list.line(at, Point::new(at.x + size * 0.26, at.y), line);
         }
         EventSign::Doubt => {
-            list.push(Shape::Disc(at, size * 0.65), hollow(Token::CopyLine).dashed(&[3.0, 2.4]));
-            letter(list, at, "?", Token::CopyLine, opacity);
+            list.push(Shape::Disc(at, size * 0.65), hollow(Token::WarningLine).dashed(&[3.0, 2.4]));
+            letter(list, at, "?", Token::WarningLine, opacity);
         }
         EventSign::Conflict(siblings) => {
             list.push(Shape::Disc(at, size * 0.65), hollow(Token::Lost));

@@ -51,7 +51,7 @@ mod tests {
     #[test]
     fn rings_do_not_cross() {
         let mut notes = Notes::default();
-        let ringed = [10.0, 20.0, 29.0].map(|x| notes.ring(Point::new(x, 5.0), Style::stroke(Token::Quorum, 2.0)));
+        let ringed = [10.0, 20.0, 29.0].map(|x| notes.ring(Point::new(x, 5.0), Style::stroke(Token::Ink, 2.0)));
         assert_eq!(ringed, [true, false, true]);
     }
 

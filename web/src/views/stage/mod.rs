@@ -2,14 +2,17 @@
 
 pub(crate) mod scale;
 mod spots;
+mod stroke;
 
 use std::cell::Cell;
 
+use quorate_core::id::NodeId;
 use wasm_bindgen::JsCast;
 use web_sys::{Element, HtmlElement};
 use yew::prelude::*;
 
 use self::spots::SpotId;
+use self::stroke::Stroke;
 use super::catalog;
 use super::common::canvas::{Canvas, Subject};
 use super::common::drawing::Size;
@@ -19,12 +22,10 @@ use super::common::sheet::{Sheet, Spot};
 use super::menu::{self, Menu};
 use crate::model::annotations::{Edit, Handle};
 use crate::model::clients::CLIENTS;
+use crate::model::fault_tools::Tool;
 use crate::model::{Model, Selection};
 use crate::platform::browser::is_present;
 use crate::render::draw_list::Point;
-
-/// The distance in pixels from which a press of the mouse becomes a drag, which marks nodes.
-const DRAG_MIN: f64 = 12.0;
 
 pub(crate) enum Msg {
     Sized((f64, f64)),
@@ -40,7 +41,7 @@ pub(crate) enum Msg {
 
 /// A pointer that is down.
 struct Press {
-    at: Point,
+    stroke: Stroke,
     spot: Option<Spot>,
     /// Keeps a message from arriving before the click is complete.
     _hold: Option<Hold>,
@@ -62,6 +63,8 @@ pub(crate) struct Stage {
     press: Option<Press>,
     /// The subject of the open menu.
     menu: Option<Spot>,
+    /// The node onto which the client of that menu was dragged.
+    via: Option<NodeId>,
 }
 
 impl Component for Stage {
@@ -75,7 +78,7 @@ impl Component for Stage {
     fn changed(&mut self, context: &Context<Self>, _: &StageProps) -> bool {
         let model = context.props().snapshot.model.borrow();
         if let Some(drawing) = catalog::drawing(model.stage).filter(|_| self.size.width > 0.0) {
-            self.sheet = (drawing.draw)(&model, self.size, model.playback.now);
+            self.sheet = drawing.sheet(&model, self.size, model.playback.now);
         }
         true
     }
@@ -123,14 +126,14 @@ impl Component for Stage {
         let pointer = on.callback(Msg::Pointer);
         html! {
             <div class="sheet-area">
-                <div class={classes!("stage-ground", sliding, hovered.map(|_| "pointing"))} onclick={on.callback(Msg::Click)}
-                    onpointerdown={&pointer} onpointermove={&pointer} onpointerleave={&pointer} onpointercancel={&pointer}>
+                <div class={classes!("stage-ground", sliding, may_draw(&model).then_some("drawable"), hovered.map(|_| "pointing"))} onclick={on.callback(Msg::Click)}
+                    onpointerdown={&pointer} onpointermove={&pointer} onpointerup={&pointer} onpointerleave={&pointer} onpointercancel={&pointer}>
                     <div class="stage-drawing" ref={&self.drawing} {style}>
                         <Canvas subject={Subject::Sheet(drawing)} snapshot={props.snapshot.clone()} theme={props.theme}
                             reduced_motion={props.reduced_motion} on_size={on.callback(Msg::Sized)} on_sheet={on.callback(Msg::Painted)} />
                         {self.buttons(context, &model)}
                         if let Some(spot) = self.menu.as_ref().or(active) { {spots::highlight(spot)} }
-                        if let Some(lasso) = self.lasso() { <div class="lasso" style={spots::position(&lasso)} /> }
+                        if let Some(stroke) = self.stroke(&model) { {spots::line("stroke", &stroke.0)} }
                     </div>
                 </div>
                 <p class={classes!("sheet-about", (!self.sheet.list.marks.is_empty()).then_some("unseen"))}
@@ -140,7 +143,7 @@ impl Component for Stage {
                     for line in self.sheet.words.iter().skip(1) { <li>{line}</li> }
                 </ul>
                 if let Some(spot) = &self.menu {
-                    <Menu key={format!("{:?}", spot.selects)} stage={props.clone()} subject={self.in_window(spot)} on_close={on.callback(|()| Msg::Close)} />
+                    <Menu key={format!("{:?}", spot.selects)} stage={props.clone()} subject={self.in_window(spot)} via={self.via.clone()} on_close={on.callback(|()| Msg::Close)} />
                 } else {
                     {active.filter(|spot| !matches!(spot.selects, Selection::Handle(_))).map(|spot| self.tooltip(spot))}
                 }
@@ -155,6 +158,11 @@ impl Component for Stage {
             drop(self.element(".spot[tabindex='0']").map(|stop| stop.focus()));
         }
     }
+}
+
+/// Returns true if a stroke can have an effect. Otherwise a finger scrolls the page.
+fn may_draw(model: &Model) -> bool {
+    !model.is_real && !model.is_beside && model.focus.tools.as_ref().is_none_or(|tools| !tools.is_empty())
 }
 
 impl Stage {
@@ -266,13 +274,17 @@ impl Stage {
                 let counts = self.menu.is_none() || matches!(selects, Some(Selection::Node(_) | Selection::Client(_)));
                 self.press = None;
                 let _hold = matches!(selects, Some(Selection::Message(_))).then(|| Hold::new(&props.dispatch));
-                self.press = counts.then_some(Press { at, spot, _hold });
+                self.press = counts.then_some(Press { stroke: Stroke(vec![at]), spot, _hold });
                 self.slide(props, at);
                 // A finger does not hover, so a tap shows the tooltip.
                 self.hovered = index.map(|index| spots::id(&self.sheet, index));
             }
             "pointermove" if event.buttons() == 1 && self.slide(props, at) => {}
-            "pointermove" => return is_mouse && (self.hover() || self.press.is_some()),
+            "pointermove" => {
+                self.press.iter_mut().filter(|_| event.buttons() == 1).for_each(|press| press.stroke.0.push(at));
+                return is_mouse && self.hover() || self.press.is_some();
+            }
+            "pointerup" => return self.end_stroke(props, at),
             // A finger leaves before its click, which a long press never delivers.
             "pointerleave" if !is_mouse => self.press.iter_mut().for_each(|press| press._hold = None),
             _ => (self.press, self.mouse, self.hovered) = (None, None, None),
@@ -289,29 +301,46 @@ impl Stage {
         true
     }
 
-    fn lasso(&self) -> Option<Spot> {
+    /// Returns the way of the pointer, once it is more than a click.
+    fn stroke(&self, model: &Model) -> Option<&Stroke> {
         let press = self.press.as_ref().filter(|press| press.spot.as_ref().and_then(spots::slider).is_none())?;
-        let (start, end) = (press.at, self.mouse?);
-        let [from, to] = [f64::min, f64::max].map(|pick| Point::new(pick(start.x, end.x), pick(start.y, end.y)));
-        (start.distance(end) >= DRAG_MIN).then(|| Spot::rect(from, to, String::new(), Selection::Nothing))
+        Some(&press.stroke).filter(|stroke| stroke.is_drawn() && may_draw(model))
+    }
+
+    /// Opens the request of a client that was dragged onto a node, or else partitions the nodes along the stroke.
+    /// Returns false after a click.
+    fn end_stroke(&mut self, props: &StageProps, at: Point) -> bool {
+        let model = props.snapshot.model.borrow();
+        if self.stroke(&model).is_none() {
+            return false;
+        }
+        let Some(Press { stroke, spot, .. }) = self.press.take() else { return false };
+        if let Some(client) = spot.filter(|spot| matches!(spot.selects, Selection::Client(_))) {
+            let target = self.spot_at(at, Spot::FINGER).map(|index| self.sheet.spots[index].selects.clone());
+            drop(model);
+            if let Some(Selection::Node(node)) = target {
+                self.activate(props, Some(client));
+                self.via = Some(node);
+            }
+            return true;
+        }
+        let place = |node: &NodeId| Some((node.clone(), self.spot(&(Selection::Node(node.clone()), 0))?.middle()));
+        let side = stroke.cuts_off(&Vec::from_iter(model.view.nodes.iter().filter_map(|node| place(&node.node))));
+        let partition = Tool::Split.actions(&side, model.view.nodes.len(), |_| false).ok();
+        let partition = partition.filter(|actions| model.focus.forbidden(actions).is_none());
+        drop(model);
+        partition.into_iter().for_each(|actions| props.dispatch.emit(ViewMsg::Do(actions)));
+        true
     }
 
     fn click(&mut self, props: &StageProps, event: &MouseEvent) {
-        let (lasso, Some(press)) = (self.lasso(), self.press.take()) else { return };
+        let Some(press) = self.press.take() else { return };
         let is_marking = event.shift_key() || event.ctrl_key() || event.meta_key();
-        match (lasso, press.spot) {
-            (Some(Spot { from, to, .. }), _) => {
-                let holds = |at: Point| (from.x..=to.x).contains(&at.x) && (from.y..=to.y).contains(&at.y);
-                let mut nodes: Vec<_> =
-                    props.snapshot.model.borrow().view.nodes.iter().map(|it| it.node.clone()).collect();
-                nodes
-                    .retain(|node| self.spot(&(Selection::Node(node.clone()), 0)).is_some_and(|it| holds(it.middle())));
-                props.dispatch.emit(ViewMsg::Mark(nodes));
-            }
-            (_, Some(Spot { selects: Selection::Node(node), .. })) if is_marking => {
+        match press.spot {
+            Some(Spot { selects: Selection::Node(node), .. }) if is_marking => {
                 props.dispatch.emit(ViewMsg::ToggleMark(node));
             }
-            (_, spot) => self.activate(props, spot),
+            spot => self.activate(props, spot),
         }
     }
 
@@ -321,6 +350,7 @@ impl Stage {
         if !matches!(selection, Selection::Node(_)) {
             props.dispatch.emit(ViewMsg::Mark(Vec::new()));
         }
+        self.via = None;
         self.menu = spot.filter(|_| menu::title(&props.snapshot.model.borrow(), &selection).is_some());
         let msg = match selection {
             Selection::Client(name) => CLIENTS.into_iter().find(|client| *client == name).map(ViewMsg::Asker),

@@ -6,6 +6,7 @@ use yew::prelude::*;
 use crate::model::annotations::{Edit, Handle};
 use crate::model::faults::HostFault;
 use crate::model::{Model, NodeStatus, Selection};
+use crate::render::draw_list::Point;
 use crate::views::common::sheet::{Outline, Sheet, Spot};
 
 /// The maximum number of spots that get an element without being under the cursor.
@@ -88,8 +89,12 @@ pub(super) fn highlight(spot: &Spot) -> Html {
     let Outline::Path(points, _) = &spot.outline else {
         return html! { <div class="spot-halo" style={position(spot)} /> };
     };
+    line("spot-line", points)
+}
+
+pub(super) fn line(class: &'static str, points: &[Point]) -> Html {
     let points: Vec<_> = points.iter().map(|point| format!("{:.1},{:.1}", point.x, point.y)).collect();
-    html! { <svg class="spot-line" aria-hidden="true"><polyline points={points.join(" ")} /></svg> }
+    html! { <svg {class} aria-hidden="true"><polyline points={points.join(" ")} /></svg> }
 }
 
 /// Returns the classes that give the state of a node.

@@ -13,6 +13,7 @@ use crate::render::draw_list::{Align, DrawList, Point, Style, Token};
 use crate::render::text_box::{fit, text_width};
 use crate::views::cluster::badge;
 use crate::views::common::sheet::{Sheet, Spot};
+use crate::views::common::tint;
 
 /// The width that the rows are scaled for.
 const WIDTH: f64 = 27.0;
@@ -72,7 +73,7 @@ fn draw_row(sheet: &mut Sheet, model: &Model, history: &History<'_>, node: &Node
             return sheet.list.label(at(left), text, font, 400, Align::Start, Token::Ink3);
         }
         let area = Area::around(at(left + card.width() * font / 2.0), card.width() * font, CARD_HEIGHT * font);
-        card.draw(&mut sheet.list, area, font);
+        card.draw(&mut sheet.list, model, area, font);
         let ((from, to), selects) = (area.corners(), Selection::Key(history.key.key.clone()));
         sheet.spots.push(Spot::rect(from, to, description::version(history, version), selects));
         left += area.width + GAP * font;
@@ -111,13 +112,16 @@ impl Card {
         (text + 1.0).clamp(CARD_WIDTH_MIN, CARD_WIDTH_MAX)
     }
 
-    fn draw(&self, list: &mut DrawList, area: Area, font: f64) {
+    fn draw(&self, list: &mut DrawList, model: &Model, area: Area, font: f64) {
         let (style, weight, ink) = if self.is_visible {
-            (Style::stroke(Token::Ink, 0.1 * font), 700, Token::Ink)
+            (Style::stroke(Token::Ink, 0.1 * font), 700, Token::OnSegment)
         } else {
             (Style::stroke(Token::Faint, 0.1 * font).dashed(&[6.0, 4.0]), 400, Token::Ink3)
         };
         list.push(area.rounded(0.6 * font), style.filled(Token::Stage));
+        if self.is_visible {
+            tint::fill(list, model, &[&self.title], area.inset(1.0, 1.0).split_rows(0.52, 0.0).0, 0.55 * font);
+        }
         let caption_ink = if self.is_outdated { Token::Lost } else { Token::Ink2 };
         for (text, y, weight, ink) in [(&self.title, 1.1, weight, ink), (&self.caption, 2.55, 400, caption_ink)] {
             let at = Point::new(area.center().x, area.top + y * font);

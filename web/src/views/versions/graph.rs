@@ -17,6 +17,7 @@ use crate::render::text_box::{best_fit, fit, text_width};
 use crate::text::format;
 use crate::views::cluster::Cluster;
 use crate::views::common::sheet::{Sheet, Spot};
+use crate::views::common::tint;
 
 const CARD_WIDTH_MIN: f64 = 9.4;
 const CARD_WIDTH_MAX: f64 = 18.0;
@@ -72,7 +73,7 @@ pub(super) fn draw(cluster: &mut Cluster<'_>, history: &History<'_>, comparison:
             let at = |before: f64| Point::new(card.left - before, card.center().y);
             sheet.list.arrow(at(0.5 * layout.column_gap), at(2.0), Style::stroke(Token::Faint, 0.1 * layout.font));
         }
-        draw_card(&mut sheet.list, version, is_compared(version), card, layout.font);
+        draw_card(&mut sheet.list, model, version, is_compared(version), card, layout.font);
         let ([above, status, contexts], x) = (captions(history, version, card.width, layout.font), card.center().x);
         above.draw(&mut sheet.list, Point::new(x, card.top - 0.8 * layout.font));
         status.draw(&mut sheet.list, Point::new(x, card.bottom() + 0.85 * layout.font));
@@ -82,7 +83,7 @@ pub(super) fn draw(cluster: &mut Cluster<'_>, history: &History<'_>, comparison:
         let center = Point::new(card.center().x, card.bottom() - 1.35 * layout.font);
         if shows(&VECTORS) {
             let cells = Area::around(center, card.width - 2.0 * PADDING * layout.font, 1.9 * layout.font);
-            row.draw(&mut sheet.list, model, cells, layout.font);
+            row.draw(&mut sheet.list, cells, layout.font);
         } else if let Some(ms) = version.wall_clock_ms(model).filter(|_| shows(&WALL_CLOCKS)) {
             let text = format!("at {}", description::wall_clock(ms));
             let is_wrong = version.write.as_ref().is_some_and(|write| model.wall_ms(write.at) != ms);
@@ -111,10 +112,10 @@ fn draw_siblings(sheet: &mut Sheet, model: &Model, history: &History<'_>, area: 
         let center = Point::new(area.left + x * width, area.top + y * height);
         let card =
             Area::around(center, (0.94 * width).min(CARD_WIDTH_MAX * font), (0.9 * height).min(CARD_HEIGHT * font));
-        draw_card(&mut sheet.list, version, false, card, font);
+        draw_card(&mut sheet.list, model, version, false, card, font);
         if card.height > 4.2 * font {
             let cells = Area { top: card.bottom() - 2.2 * font, height: 1.9 * font, ..card.inset(PADDING * font, 0.0) };
-            Row::of(history, version, cells.width / font).draw(&mut sheet.list, model, cells, font);
+            Row::of(history, version, cells.width / font).draw(&mut sheet.list, cells, font);
         }
         let selects = Selection::Key(history.key.key.clone());
         sheet.spots.push(Spot::area(card, description::version(history, version), selects));
@@ -182,7 +183,7 @@ impl Layout {
     }
 }
 
-fn draw_card(list: &mut DrawList, version: &Version, is_compared: bool, card: Area, font: f64) {
+fn draw_card(list: &mut DrawList, model: &Model, version: &Version, is_compared: bool, card: Area, font: f64) {
     let style = match (is_compared, version.is_live()) {
         (true, true) => Style::stroke(Token::Ink, 0.17 * font),
         (true, false) => Style::stroke(Token::Ink3, 0.17 * font),
@@ -191,8 +192,11 @@ fn draw_card(list: &mut DrawList, version: &Version, is_compared: bool, card: Ar
     };
     list.push(card.rounded(0.6 * font), style.filled(Token::Stage));
     let has_value = matches!(version.content, Content::Value(_)) && !version.ttl.is_some_and(TtlState::has_expired);
+    if has_value {
+        tint::fill(list, model, &[version.label()], card, 0.6 * font);
+    }
     let (size, weight) = (VALUE_SIZE * font, if has_value { 700 } else { 400 });
-    let ink = if has_value && version.is_live() { Token::Ink } else { Token::Ink3 };
+    let ink = if has_value { Token::OnSegment } else { Token::Ink3 };
     let at = Point::new(card.center().x, card.top + (1.2 * font).min(card.height / 2.0));
     Line::new(version.label(), size, weight, ink).within(card.width - 2.0 * PADDING * font + 0.5).draw(list, at);
 }
@@ -208,7 +212,9 @@ fn captions(history: &History<'_>, version: &Version, width: f64, font: f64) -> 
     };
     let holders = version.holders.iter().map(|node| format::badge(node.as_str())).collect::<Vec<_>>().join(", ");
     let (status, ink) = match (version.is_replaced, holders.is_empty()) {
-        (false, false) if history.is_sibling_everywhere(version) => (format!("sibling on {holders}"), Token::Lost),
+        (false, false) if history.is_sibling_everywhere(version) => {
+            (format!("sibling on {holders}"), Token::WarningLine)
+        }
         (false, false) => (format!("held by {holders}"), Token::Ink2),
         (true, false) => (format!("stale on {holders}"), Token::Lost),
         (true, true) => ("replaced".into(), Token::Ink3),
@@ -218,5 +224,5 @@ fn captions(history: &History<'_>, version: &Version, width: f64, font: f64) -> 
     let wordings = [format!("context of {clients}"), format!("{clients} saw it"), clients.clone()];
     let contexts = if clients.is_empty() { clients } else { best_fit(&wordings, font, 400, width) };
     let line = |text, ink| Line::new(text, font, 400, ink).within(width);
-    [line(above, Token::Ink3), line(status, ink), line(contexts, Token::Quorum)]
+    [line(above, Token::Ink3), line(status, ink), line(contexts, Token::Ink)]
 }

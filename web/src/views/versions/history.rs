@@ -127,7 +127,7 @@ impl Actor {
         self.node.as_ref().map_or("?", NodeId::as_str)
     }
 
-    pub(super) fn badge(&self) -> &str {
+    pub(super) fn badge(&self) -> String {
         format::badge(self.name())
     }
 }

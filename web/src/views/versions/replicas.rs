@@ -20,6 +20,7 @@ use crate::render::draw_list::{Align, DrawList, Point, Style, Token};
 use crate::render::labels::Line;
 use crate::render::text_box::fit;
 use crate::views::cluster::{Cluster, Label, Message, Node, State, idle_clients};
+use crate::views::common::tint;
 
 const REPLICAS_MAX: usize = 3;
 const WIDTH: f64 = 30.0;
@@ -146,7 +147,7 @@ impl Scene<'_> {
         cluster.client(name, card(4.4), &lines);
         let cells = Area::around(Point::new(center.x, y + 0.85 * font), width * font, 1.8 * font);
         let row = Row::new(self.history, |actor| self.history.entry(context, actor), None, width);
-        row.draw(&mut cluster.sheet.list, self.model, cells, font);
+        row.draw(&mut cluster.sheet.list, cells, font);
     }
 
     /// Draws what a replica holds, below its wall clock if that is shown.
@@ -168,7 +169,7 @@ impl Scene<'_> {
                 }
                 Some([value, rest @ ..]) if rest.is_empty() || line + 1 < lines => {
                     let chip = Area::around(at, width, (VALUE_HEIGHT - 0.25) * font);
-                    list.push(chip.rounded(0.4 * font), Style::fill(Token::Fainter));
+                    tint::fill(list, self.model, &[value], chip, 0.4 * font);
                     (value.clone(), 600, Token::OnSegment)
                 }
                 Some(rest) => (format!("+{}", rest.len()), 400, Token::Ink3),

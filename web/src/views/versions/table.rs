@@ -51,7 +51,7 @@ pub(super) fn draw(sheet: &mut Sheet, model: &Model, comparison: &Comparison<'_>
             let cell = Area::around(Point::new(x, y), CELL_WIDTH * across, pitch - 0.55 * font);
             let size = (0.9 * cell.width / text_width(&text, 1.0, 600)).clamp(font_min, 1.4 * font);
             let (is_own, is_zero) = (version.dot.actor == actor.id, text == "0" || text == "?");
-            Cell { actor: Some(actor), text, is_own, is_zero }.draw(&mut sheet.list, model, cell, size);
+            Cell { text, is_own, is_zero }.draw(&mut sheet.list, cell, size);
             if [larger, Sign::Incomparable].contains(sign) {
                 sheet.list.push(cell.rounded(0.3 * size), Style::stroke(Token::Ink, 0.12 * font));
             }
@@ -84,7 +84,7 @@ fn draw_verdict(list: &mut DrawList, comparison: &Comparison<'_>, omitted: usize
     });
     let reason = if omitted > 0 { format!("{} not shown", format::count(omitted, "more node")) } else { reason };
     let ink = match comparison.verdict() {
-        Verdict::Before | Verdict::After => Token::RepairLine,
+        Verdict::Before | Verdict::After => Token::Ink,
         Verdict::Concurrent => Token::Lost,
         Verdict::Same | Verdict::Retry | Verdict::Unknown => Token::Ink2,
     };

@@ -7,7 +7,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 
 use axum::body::Body;
 use axum::extract::State;
-use axum::response::{IntoResponse as _, Response};
+use axum::response::{IntoResponse as _, Redirect, Response};
 use bytes::Bytes;
 use flate2::Compression;
 use flate2::write::GzEncoder;
@@ -76,6 +76,10 @@ pub(crate) async fn document(State(app): State<Arc<App>>, headers: HeaderMap) ->
 
 /// Serves the asset at this path, if there is one.
 pub(crate) async fn file(page: Page, method: &Method, path: &str, headers: &HeaderMap) -> Option<Response> {
+    // The page names its files relative to its address, so it cannot be served one level down.
+    if path == "/playground/" {
+        return Some(Redirect::permanent("../playground").into_response());
+    }
     Some(serve_asset(page.file(path.strip_prefix('/')?)?, method, path, headers).await)
 }
 

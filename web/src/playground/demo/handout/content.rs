@@ -68,7 +68,7 @@ pub(super) fn record(panels: &mut Vec<Panel>, demo: &Demo, presenter: &Presenter
             panel.outcomes.push((settings.join(", "), caption));
         }
     } else if let Some(drawing) = catalog::drawing(model.stage) {
-        let sheets = [WIDE_MIN, NARROW_MIN].map(|size| ((drawing.draw)(model, size, model.playback.now), size));
+        let sheets = [WIDE_MIN, NARROW_MIN].map(|size| (drawing.sheet(model, size, model.playback.now), size));
         let images = sheets.iter().map(|(sheet, size)| svg::inline(&sheet.list, (size.width, size.height)));
         let svg = images.collect::<String>().into();
         let (step, description) = (scene.step.clone(), sheets[0].0.words.join(" "));

@@ -62,7 +62,8 @@ impl Component for Handout {
         let href = format!("#{}", DemoLink::to(&context.props().source));
         let header = html! {<>
             <a class="button quiet" href={href.clone()}>{"Open the demo"}</a>
-            <button class="button quiet" disabled={!is_ready} onclick={|_| drop(window().print())}>{"Print"}</button>
+            <button class="button quiet" disabled={!is_ready} onclick={|_| print("essay")}>{"Print"}</button>
+            <button class="button quiet" disabled={!is_ready} onclick={|_| print("questions")}>{"Print questions"}</button>
         </>};
         html! {
             <div class="frame handout" data-ready={is_ready.then_some("")}>
@@ -109,4 +110,12 @@ impl Handout {
         }
         Ok(true)
     }
+}
+
+/// Prints one part alone, because the essay answers the questions.
+fn print(part: &str) {
+    let page = gloo::utils::document_element();
+    drop(page.set_attribute("data-print", part));
+    drop(window().print());
+    drop(page.remove_attribute("data-print"));
 }

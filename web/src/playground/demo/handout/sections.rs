@@ -6,15 +6,19 @@ use super::content::Panel;
 use crate::playground::demo::file::Demo;
 use crate::playground::demo::presenter::Caption;
 
-/// Renders the steps and the glossary. Consecutive steps with the same drawing share a figure.
+/// Renders the steps and the glossary. Each figure follows the steps that lead up to it.
 pub(super) fn essay(demo: &Demo, panels: &[Panel]) -> Html {
     let numbered: Vec<_> = (1_usize..).zip(panels).collect();
+    let shares_figure = |(number, one): &(usize, &Panel), (_, next): &(usize, &Panel)| match demo.figures.iter().max() {
+        Some(last) => number >= last || !demo.figures.contains(number),
+        None => one.svg == next.svg && one.settings == next.settings,
+    };
     html! {<>
         <div class="handout-panels handout-essay">
-            for group in numbered.chunk_by(|(_, a), (_, b)| a.svg == b.svg && a.settings == b.settings) {
-                <figure class={classes!(group.iter().any(|(_, panel)| panel.outcomes.len() > 1).then_some("has-outcomes"))}>
+            for group in numbered.chunk_by(shares_figure) {
+                <figure>
                     <figcaption>{for group.iter().map(|(number, panel)| step(*number, panel))}</figcaption>
-                    {figure(group[0].1)}
+                    {captioned_figure(group.iter().find(|(number, _)| demo.figures.contains(number)).unwrap_or(&group[0]))}
                 </figure>
             }
         </div>
@@ -101,7 +105,7 @@ fn step(number: usize, panel: &Panel) -> Html {
         <p><span class="handout-number">{number}{" "}</span>{sentence(&panel.caption)}</p>
         if !panel.settings.is_empty() {
             <ul class="handout-note">
-                <li>{format!("{} (shown).", panel.settings.join(", "))}</li>
+                <li>{format!("{}.", panel.settings.join(", "))}</li>
                 for (settings, caption) in &panel.outcomes { <li><i>{settings}{". "}</i>{sentence(caption)}</li> }
             </ul>
         }
@@ -117,6 +121,10 @@ fn sentence(caption: &Caption) -> Html {
             <span role="alert">{format!(" This step is not true of the cluster: {problem}.")}</span>
         }
     </>}
+}
+
+fn captioned_figure((number, panel): &(usize, &Panel)) -> Html {
+    html! { <div>{figure(panel)}<p class="handout-note">{format!("The cluster at step {number}.")}</p></div> }
 }
 
 fn figure(panel: &Panel) -> Html {

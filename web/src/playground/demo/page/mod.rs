@@ -169,7 +169,7 @@ impl DemoPage {
             }
             _ => presenter.caption(),
         };
-        let sentence = parts::sentence(caption, self.open_term, &link.callback(Msg::Term));
+        let sentence = parts::sentence(&model, caption, self.open_term, &link.callback(Msg::Term));
         [stage, self.view_controls(context, demo, session), sentence, navigation]
     }
 
@@ -280,6 +280,7 @@ impl DemoPage {
             self.pending = Some(animate);
             return;
         }
+        session.presenter.is_asking = drawn != self.step;
         let (result, presenter) = (session.go(drawn, &self.chosen, animate), &session.presenter);
         let shown = presenter.scene().filter(|_| result.is_ok()).map(|scene| &scene.positions);
         let label = |name: &String| Some((name.clone(), demo.controls[name].options[shown?[name]].label()));

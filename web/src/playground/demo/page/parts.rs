@@ -3,6 +3,8 @@
 use yew::prelude::*;
 
 use super::input::Input;
+use crate::components::chips;
+use crate::model::Model;
 use crate::platform::browser::value_of;
 use crate::playground::demo::catalog;
 use crate::playground::demo::control::Control;
@@ -97,7 +99,7 @@ pub(super) fn prediction(question: &Question, prediction: Prediction, on_input: 
 }
 
 /// Renders the sentence. `open` is the index of the phrase whose definition is shown.
-pub(super) fn sentence(caption: &Caption, open: Option<usize>, on_term: &Callback<usize>) -> Html {
+pub(super) fn sentence(model: &Model, caption: &Caption, open: Option<usize>, on_term: &Callback<usize>) -> Html {
     // A line may break after any button, so the punctuation that follows a term is kept with it.
     let split = |index: usize| {
         let text = caption.phrases.get(index).map_or("", |phrase| &phrase.text);
@@ -110,8 +112,8 @@ pub(super) fn sentence(caption: &Caption, open: Option<usize>, on_term: &Callbac
                 {split(index + 1).0}
             </span>
         },
-        None if index > 0 && caption.phrases[index - 1].definition.is_some() => html! { {split(index).1} },
-        None => html! { {&phrase.text} },
+        None if index > 0 && caption.phrases[index - 1].definition.is_some() => chips::text(model, split(index).1),
+        None => chips::text(model, &phrase.text),
     };
     html! {
         <div class="demo-caption" aria-live="polite">

@@ -173,11 +173,18 @@ fn node_lane(list: &mut DrawList, model: &Model, lanes: &Lanes, cast: &LaneMap<'
             }
             DowntimeKind::Down => {}
             DowntimeKind::Paused => {
-                let dotted = Style::stroke(Token::HintLine, 1.4).dashed(&[1.5, 4.0]);
+                let dotted = Style::stroke(Token::WarningLine, 1.4).dashed(&[1.5, 4.0]);
                 lane_line(list, lanes, lane, spell.since.max(lanes.start), up_since.min(last), dotted);
                 if begins_here && lanes.is_lettered() && !lanes.downward {
                     let at = lanes.place(spell.since, lane);
-                    list.text(Point::new(at.x + 4.0, at.y - 5.0), "paused", 11.5, 550, Align::Start, Token::HintLine);
+                    list.text(
+                        Point::new(at.x + 4.0, at.y - 5.0),
+                        "paused",
+                        11.5,
+                        550,
+                        Align::Start,
+                        Token::WarningLine,
+                    );
                 }
             }
         }
@@ -200,14 +207,14 @@ fn lane_head(list: &mut DrawList, model: &Model, lanes: &Lanes, lane: f64, name:
     let colour = node_badge::colour(model, name);
     let (style, letter) = match standing {
         Some(NodeStatus::Suspected | NodeStatus::Dead) => {
-            (Style::stroke(Token::CopyLine, 1.5).dashed(&[3.0, 2.4]).filled(Token::Stage), Token::Ink)
+            (Style::stroke(Token::WarningLine, 1.5).dashed(&[3.0, 2.4]).filled(Token::Stage), Token::Ink)
         }
         Some(NodeStatus::Crashed | NodeStatus::Stopped) => {
             (Style::stroke(Token::Ink3, 1.3).filled(Token::Stage), Token::Ink3)
         }
         _ if colour != Token::Node2 => {
             let outline = if is_replica { Style::stroke(Token::Ink, 1.8) } else { Style::fill(Token::Stage) };
-            (outline.filled(colour), node_badge::palette_index(model, name).map_or(Token::OnDisc, Token::OnMember))
+            (outline.filled(colour), node_badge::ink(model, name))
         }
         _ if is_replica => (Style::fill(Token::Node), Token::OnNode),
         _ => (Style::fill(Token::Node2), Token::OnDisc),
@@ -232,7 +239,7 @@ fn operation_bar(list: &mut DrawList, scene: &Scene<'_>, operation: &OperationVi
     let start = operation.started_at.max(lanes.start);
     let selected = model.selection == Selection::Operation(operation.id);
     let opacity = if selected || scene.emphasis.has_operation(operation) { 0.3 } else { 0.16 };
-    lane_line(list, lanes, lane, start, end, Style::stroke(Token::ClientLine, 5.0).opacity(opacity));
+    lane_line(list, lanes, lane, start, end, Style::stroke(Token::Ink, 5.0).opacity(opacity));
     if lanes.downward || !lanes.is_lettered() {
         return;
     }
@@ -244,7 +251,7 @@ fn operation_bar(list: &mut DrawList, scene: &Scene<'_>, operation: &OperationVi
     if ended.is_some() {
         let place = lanes.place(end, lane);
         let (word, token) = match response_word(operation) {
-            (word, _) if Sight::is_old(operation, &model.operations) => (format!("{word}, stale"), Token::CopyLine),
+            (word, _) if Sight::is_old(operation, &model.operations) => (format!("{word}, stale"), Token::WarningLine),
             fresh => fresh,
         };
         scene.note(Point::new(place.x + 10.0, place.y + 4.0), word, 550, Align::Start, token);
@@ -305,7 +312,7 @@ fn quorum(scene: &Scene<'_>, operation: &OperationView) {
         let at = lanes.place(vote.at, lane);
         let belongs = scene.emphasis.has_operation(operation);
         let opacity = if belongs { 1.0 } else { DIMMED };
-        let is_ringed = scene.notes.borrow_mut().ring(at, Style::stroke(Token::Quorum, 2.2).opacity(opacity));
+        let is_ringed = scene.notes.borrow_mut().ring(at, Style::stroke(Token::Ink, 2.2).opacity(opacity));
         if is_ringed && belongs && lanes.is_lettered() && !lanes.downward {
             let letter = if operation.operation == OperationKind::Get { "R" } else { "W" };
             scene.note(Point::new(at.x, at.y - 13.0), format!("{letter} met"), 600, Align::Middle, Token::Ink);
