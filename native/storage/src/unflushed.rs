@@ -211,7 +211,7 @@ mod tests {
     fn a_record_holds_whole_batches_without_a_gap_between_them() {
         const BATCHES: u32 = 20_000;
         let unflushed = Unflushed::new(CacheSize::MIN);
-        let slices = |number: u32| [u8::try_from(number % 31).expect("small"), 63 - u8::from(number % 2 == 0)];
+        let slices = |number: u32| [u8::try_from(number % 31).expect("small"), 63 - u8::from(number.is_multiple_of(2))];
         thread::scope(|scope| {
             scope.spawn(|| (0..BATCHES).for_each(|number| unflushed.add(&slices(number).map(|at| write(at, number)))));
             let mut next = 0;
