@@ -75,7 +75,10 @@ describe("grading", () => {
       await press(page, "2 passed");
       await page.getByRole("button", { name: "2 passed", pressed: true }).waitFor();
       assert.deepEqual(await results(page), ["passed", "passed"]);
-      await page.getByText("checked against the column “ID”").waitFor();
+      const column = page.getByRole("combobox", { name: "Check IDs against" });
+      assert.equal(await column.locator(":checked").textContent(), "ID");
+      await column.selectOption({ label: "Name" });
+      await page.getByRole("button", { name: "3 foreign" }).waitFor();
     }));
 
   test("a dropped UTF-16 file of 3,000 links is listed in pages, which an unusable input leaves in place", () =>

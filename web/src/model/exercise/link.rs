@@ -13,6 +13,8 @@ use super::protocol::{BUILD, Rejection, Submission};
 /// The longest fragment. It fits a spreadsheet's cell.
 const LINK_BYTES_MAX: usize = 16 * 1_024;
 const STUDENT_CHARS_MAX: usize = 100;
+/// More than the longest word.
+const APPENDED_BYTES_MAX: usize = 100;
 const HASH_DIGITS: usize = 8;
 /// Stands for a space. Mail programs and forms decode `%20` and `+`, which would split the link.
 const SPACE: &str = "~";
@@ -53,6 +55,16 @@ impl Submission {
         format!("exercise={exercise}&student={student}&solution={body}{}", hash(&format!("{exercise} {body}")))
             .replace("%20", SPACE)
     }
+}
+
+/// Returns the start of a text that is an intact token. An export may append the next line to a link without a space.
+pub(crate) fn intact_token<'a>(exercise: &str, text: &'a str) -> Option<&'a str> {
+    let is_intact = |token: &&str| {
+        let parts = token.len().checked_sub(HASH_DIGITS).and_then(|at| token.split_at_checked(at));
+        parts.is_some_and(|(body, checksum)| checksum == hash(&format!("{exercise} {body}")))
+    };
+    let ends = (0..=text.len()).rev().take(APPENDED_BYTES_MAX).filter(|_| text.len() <= LINK_BYTES_MAX);
+    ends.filter_map(|end| text.get(..end)).find(is_intact)
 }
 
 /// Returns a fragment's decoded parameter, which is empty if it is absent.

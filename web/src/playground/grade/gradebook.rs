@@ -53,13 +53,13 @@ pub(super) struct Gradebook {
 
 impl Gradebook {
     pub(super) fn new(table: Table) -> Self {
-        let mut entries = Vec::new();
-        for (index, row) in table.rows.iter().enumerate() {
-            entries.extend(row.links.iter().map(|url| Entry::new(index, url)));
-            entries.extend(row.links.is_empty().then(|| Entry::new(index, "")));
-        }
-        add_missing(&mut entries);
-        let id_column = id_column(&table, &entries);
+        let id_column = id_column(&table, &entries_of(&table));
+        Self::with_id_column(table, id_column)
+    }
+
+    /// Prepares the grading, with the links' IDs checked against this column.
+    pub(super) fn with_id_column(table: Table, id_column: Option<usize>) -> Self {
+        let mut entries = entries_of(&table);
         for entry in entries.iter_mut().filter(|entry| entry.grade.0 == PENDING) {
             if let Some(column) = id_column {
                 entry.check_id(table.rows[entry.row].cells[column].trim());
@@ -119,6 +119,16 @@ impl Gradebook {
     }
 }
 
+fn entries_of(table: &Table) -> Vec<Entry> {
+    let mut entries = Vec::new();
+    for (index, row) in table.rows.iter().enumerate() {
+        entries.extend(row.links.iter().map(|url| Entry::new(index, url)));
+        entries.extend(row.links.is_empty().then(|| Entry::new(index, "")));
+    }
+    add_missing(&mut entries);
+    entries
+}
+
 /// Adds an entry for each exercise that a row with solutions lacks, although another row has it beside a different one.
 fn add_missing(entries: &mut Vec<Entry>) {
     let mut solved: BTreeMap<usize, BTreeSet<String>> = BTreeMap::new();
@@ -146,14 +156,13 @@ fn grade(rejection: &Rejection) -> (&'static str, String) {
     (result, rejection.to_string())
 }
 
-/// Returns the column headed “Student ID”, or else one that agrees with at least half of the IDs in the links.
+/// Returns the column that agrees best with the IDs in the links, if it does with at least half of them.
 fn id_column(Table { header, rows, .. }: &Table, entries: &[Entry]) -> Option<usize> {
     let readable = entries.iter().filter(|entry| entry.grade.0 == PENDING);
     let ids: BTreeSet<_> = readable.map(|entry| (entry.row, id_key(&entry.student))).collect();
     let students = ids.iter().map(|(_, id)| id).collect::<BTreeSet<_>>().len();
     let matches = |column: &usize| ids.iter().filter(|(row, id)| id_key(&rows[*row].cells[*column]) == *id).count();
-    let best = (0..header.len()).rev().max_by_key(matches).filter(|best| matches(best) * 2 >= students.max(1));
-    header.iter().position(|name| id_key(name).contains("studentid")).or(best)
+    (0..header.len()).rev().max_by_key(matches).filter(|best| matches(best) * 2 >= students.max(1))
 }
 
 /// Reduces an ID to what survives a spreadsheet, which drops leading zeros, and adds separators or decimals.

@@ -1,5 +1,6 @@
 //! Finds solution links in text, as mail programs, forms and link scanners pass them on.
 
+use crate::model::exercise::link::intact_token;
 use percent_encoding::percent_decode_str;
 
 const MARKER: &str = "exercise=";
@@ -32,9 +33,11 @@ fn unwrap_redirects(url: &str) -> Option<String> {
     decoded.take(WRAPPERS_MAX + 1).find(|url| url.contains(MARKER))
 }
 
-/// Removes the punctuation or the scanner's parameters that follow a link.
+/// Removes the words, the punctuation or the scanner's parameters that follow a link.
 fn up_to_checksum(link: &str) -> &str {
     let token = link.split_once("&solution=").map_or("", |(_, token)| token);
     let after = token.trim_start_matches(|c: char| c.is_ascii_alphanumeric() || "-_".contains(c));
-    link[..link.len() - after.len()].trim_end_matches(|c: char| !c.is_alphanumeric())
+    let intact = intact_token(link.split('&').next().unwrap_or_default(), &token[..token.len() - after.len()]);
+    let excess = intact.map_or(after.len(), |intact| token.len() - intact.len());
+    link[..link.len() - excess].trim_end_matches(|c: char| !c.is_alphanumeric())
 }

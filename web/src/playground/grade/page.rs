@@ -27,6 +27,7 @@ pub(crate) enum Msg {
     /// `None` if the Worker crashed or timed out.
     Worker(Option<Box<Response>>),
     Filter(Filter),
+    IdColumn(Option<usize>),
     Download,
 }
 
@@ -123,6 +124,10 @@ impl Component for GradePage {
             }
             Msg::Worker(response) => self.receive(context, response.as_deref()),
             Msg::Filter(filter) => self.filter = filter,
+            Msg::IdColumn(column) => {
+                self.book = self.book.take().map(|book| Gradebook::with_id_column(book.table, column));
+                self.restart(context);
+            }
             Msg::Download => self.book.iter().for_each(|book| save("quorate-grades.csv", &book.to_csv())),
         }
         true
@@ -172,7 +177,7 @@ impl Component for GradePage {
                     <p class="bad" role="alert">{self.error}</p>
                 </div>
                 if let Some(book) = &self.book {
-                    {results::view(book, self.filter, &link.callback(Msg::Filter), &link.callback(|()| Msg::Download))}
+                    {results::view(book, self.filter, &link.callback(Msg::Filter), &link.callback(Msg::IdColumn), &link.callback(|()| Msg::Download))}
                 }
             </main>
         </div>}

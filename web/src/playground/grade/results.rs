@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use yew::prelude::*;
 
 use super::gradebook::{Entry, Gradebook};
+use crate::platform::browser::value_of;
 use crate::text::format::short;
 
 const PAGE_ROWS: usize = 50;
@@ -13,7 +14,13 @@ const CELL_CHARS_MAX: usize = 300;
 /// The entries on display: those with one result or all, and the index of the first.
 pub(super) type Filter = (Option<&'static str>, usize);
 
-pub(super) fn view(book: &Gradebook, (result, first): Filter, filter: &Callback<Filter>, save: &Callback<()>) -> Html {
+pub(super) fn view(
+    book: &Gradebook,
+    (result, first): Filter,
+    filter: &Callback<Filter>,
+    choose_ids: &Callback<Option<usize>>,
+    save: &Callback<()>,
+) -> Html {
     let matching: Vec<_> = book.entries.iter().filter(|entry| result.is_none_or(|it| it == entry.grade.0)).collect();
     // The pages of pending entries disappear as they are graded.
     let first = first.min(matching.len().saturating_sub(1) / PAGE_ROWS * PAGE_ROWS);
@@ -25,10 +32,15 @@ pub(super) fn view(book: &Gradebook, (result, first): Filter, filter: &Callback<
     html! {<>
         <div class="grade-bar">
             <h2 id="grade-results" tabindex="-1" aria-live="polite">{if is_busy { "Grading …" } else { "Results" }}</h2>
-            <p>{match book.id_column.and_then(|column| names().nth(column)) {
-                Some(name) => format!("IDs are checked against the column “{name}”."),
-                None => "IDs are not checked: add a column “Student ID”.".into(),
-            }}</p>
+            <label>
+                {"Check IDs against "}
+                <select onchange={choose_ids.reform(|event: Event| value_of(&event).parse().ok())}>
+                    <option value="" selected={book.id_column.is_none()}>{"no column: copied links pass"}</option>
+                    for (column, name) in book.table.header.iter().enumerate() {
+                        <option value={column.to_string()} selected={book.id_column == Some(column)}>{short(name, 40)}</option>
+                    }
+                </select>
+            </label>
             <button class="button" disabled={is_busy} onclick={save.reform(|_| ())}>{"Download CSV"}</button>
         </div>
         <div class="grade-bar grade-totals" role="group" aria-label="Filter by result">

@@ -45,7 +45,13 @@ fn tables_keep_every_row_and_tie_links_to_ids() {
         ("sep=;\r\nName;Link\r\nL, A;$\r\n;\r\nBob;", "Name", "L, A", "pending, missing"),
         ("Link;Name, first\r$;L, A\r$;B, C", "Name, first", "L, A", "pending, pending"),
         ("Week 1\t\nURL\tWho\n$\t\"A \"\"B\"\"\nC\"", "Who", "A \"B\"\nC", "pending"),
-        ("Student ID,Link\n8,$\n,$\n1.2E+11,$", "Student ID", "8", "foreign, pending, pending"),
+        ("Student ID,Link\n8,$\n,$\n1.2E+11,$\n7,$", "Student ID", "8", "foreign, pending, pending, pending"),
+        (
+            "Name,Nr,Use your student ID\nA,7,Here: $\nB,8,$",
+            "Name/Nr/Use your student ID",
+            "A/7/Here",
+            "pending, foreign",
+        ),
         ("Nr,Solve #exercise=early-ack,B\n'007,$,#exercise=no-fsync\n9", "Nr", "'007", "pending, missing, missing"),
     ] {
         let book = read(text);
@@ -61,6 +67,7 @@ fn links_survive_mail_and_scanners() {
     for text in [
         plain.replace("%20", " ").replace('+', " "),
         format!("[mine]({plain})."),
+        format!("{plain}Regards_2u"),
         format!("<a href=\"{0}\">{0}</a>", plain.replace('&', "&amp;")),
         format!("https://scan.example/?url={encoded}&data=05%7C02"),
         format!("https://scan.example/v2/url?u={}&d=Dw", encoded.replace('%', "-")),
