@@ -24,7 +24,7 @@ async function visit(options, address, body) {
 
 const shows = (page, state) => page.locator(`.exercise[data-state="${state}"]`).waitFor();
 const button = (page, name) => page.getByRole("button", { name, exact: true });
-const narrates = (page, hasText) => page.locator(".practice-status", { hasText }).waitFor();
+const narrates = (page, hasText) => page.locator(".exercise-status", { hasText }).waitFor();
 const handedIn = (page) => page.locator(".hand-in input").inputValue();
 
 async function assertUsable(page, state) {
@@ -94,7 +94,7 @@ describe("exercises", { concurrency: true }, () => {
       await request(page, "alice", "Write", { value: "tea", via: "A" });
       await page.locator(".rule-wrong.is-running", { hasText: "B ran the wrong line" }).waitFor();
       await page.locator(".sheet-words", { hasText: "B’s memory: tea.B’s disk: milk." }).waitFor({ state: "attached" });
-      await page.locator(".practice-status .mention", { hasText: "tea" }).waitFor();
+      await page.locator(".exercise-ran .mention-node", { hasText: "B" }).waitFor();
     }));
 
   test("an unsolved attempt survives a reload", () =>

@@ -57,7 +57,7 @@ async function showMe(page, { hints }) {
 
 /** Waits until this much simulated time has passed. */
 async function pass(page, seconds) {
-  const clock = await page.locator(".practice-status").elementHandle();
+  const clock = await page.locator(".exercise-status").elementHandle();
   const end = Number(await clock.getAttribute("data-now")) + 1_000 * seconds;
   await page.waitForFunction(([status, until]) => Number(status.dataset.now) >= until, [clock, end]);
 }
@@ -269,7 +269,7 @@ describe("a learner", () => {
       await page.locator(".inspector").getByRole("button", { name: "Mark" }).waitFor();
       assert.equal(await page.getByRole("button", { name: /^Restart/ }).count(), 0);
       await page.keyboard.press("r");
-      await page.locator(".practice-status .remark", { hasText: "not available in this lesson" }).waitFor();
+      await page.locator(".exercise-status .remark", { hasText: "not available in this lesson" }).waitFor();
     }));
 
   test("solves one by keyboard alone", () =>
@@ -317,7 +317,7 @@ describe("a teacher", () => {
         ["lesson=old-news&solution=2AAA", "This link is truncated or corrupt"],
       ]) {
         await page.evaluate((to) => (location.hash = to), hash);
-        await page.locator(".practice-status .remark", { hasText: reason }).waitFor();
+        await page.locator(".exercise-status .remark", { hasText: reason }).waitFor();
       }
     }));
 

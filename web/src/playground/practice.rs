@@ -19,7 +19,7 @@ pub(crate) enum Control {
 /// Renders the row under the stage: what has just happened, why that is not the goal yet, and whether time is paused.
 pub(crate) fn status(model: &Model, narration: Html, not_yet: Option<Html>) -> Html {
     html! {
-        <div class="practice-status" data-now={model.playback.now.as_ms().to_string()}>
+        <div class="exercise-status" data-now={model.playback.now.as_ms().to_string()}>
             <div>
                 {narration}
                 if let Some(reason) = not_yet { <p class="near" role="status"><b>{"Not yet: "}</b>{reason}</p> }

@@ -188,7 +188,7 @@ fn outcome(write: &Write) -> Html {
     let names: Vec<_> = (0..NODES).filter(|index| write.stored_by.contains(&(*index).into())).map(node_name).collect();
     let rest = match &names[..] {
         _ if write.is_acknowledged => format!(" is acknowledged, and stored on {}.", format::list(&names)),
-        [] => " failed: no node could store it.".into(),
+        [] => " failed: none of its three nodes could store it.".into(),
         _ => format!(" failed, although it reached {}. It needs two nodes in time.", format::list(&names)),
     };
     html! { <>{"The write of "}{chip(write.value)}{rest}</> }
@@ -197,8 +197,12 @@ fn outcome(write: &Write) -> Html {
 fn invitation(challenge: &Challenge) -> Html {
     let down = challenge.nodes.iter().filter(|node| node.is_down).count();
     match (challenge.lost, down) {
-        (Some(value), _) => html! { <>{"You lost "}{chip(value)}{". That took every disk that had it."}</> },
+        (Some(value), _) => {
+            html! { <>{"You lost the write of "}{chip(value)}{". That took every disk that had it."}</> }
+        }
         (None, 0) => html! { <><b>{"Can you lose an acknowledged write? "}</b>{"Press a node to crash it."}</> },
-        (None, _) => html! { <><b>{"Nothing is lost yet. "}</b>{"Crash more nodes, or press one to restart it."}</> },
+        (None, _) => {
+            html! { <><b>{"Nothing is lost yet. "}</b>{"A crash keeps the disk. Crash more, or wipe one."}</> }
+        }
     }
 }

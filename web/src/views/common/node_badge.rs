@@ -3,17 +3,19 @@
 use quorate_core::id::NodeId;
 use quorate_core::view::ProcessState;
 
-use crate::model::StageView;
-use crate::model::{Model, Selection};
+use crate::model::focus::Layer;
+use crate::model::{Model, Selection, StageView};
 use crate::render::draw_list::{Align, DrawList, Point, Shape, Style, Token};
 use crate::text::format;
-use crate::views::ring;
+
+/// The layer that shows, with several regions, each replica's value instead of the rings.
+pub(crate) const VALUES: Layer = Layer { name: "values", label: None, is_default: false };
 
 /// Returns a node's index in the palette. A cluster with more nodes than colours has colour only on the nodes that
 /// are selected, in focus or rebalancing.
 #[must_use]
 pub(crate) fn palette_index(model: &Model, node: &NodeId) -> Option<u8> {
-    if model.stage != StageView::Ring || model.focus.shows(&ring::VALUES) {
+    if model.stage != StageView::Ring || model.focus.shows(&VALUES) {
         return None;
     }
     let nodes = &model.view.nodes;

@@ -6,6 +6,7 @@ use crate::model::Model;
 use crate::model::focus::Layer;
 use crate::model::regions::{is_crossing, is_relay};
 use crate::model::trace::Arrow;
+use crate::views::common::node_badge::VALUES;
 
 /// The nodes round the ring, with their status. It implies [`RANGES`].
 pub(super) const NODES: Layer = Layer { name: "nodes", label: None, is_default: true };
@@ -33,9 +34,6 @@ pub(super) const BACKGROUND: Layer =
     Layer { name: "background", label: Some("Gossip, Raft and repair"), is_default: true };
 /// The healthy links. Faulty ones are always drawn with the nodes.
 pub(super) const LINKS: Layer = Layer { name: "links", label: Some("Links"), is_default: true };
-
-/// With several regions, each replica's value instead of the rings.
-pub(crate) const VALUES: Layer = Layer { name: "values", label: None, is_default: false };
 
 /// All layers.
 pub(super) const ALL: [Layer; 13] =

@@ -25,7 +25,6 @@ mod tests;
 mod traffic;
 mod walk;
 
-pub(crate) use self::layers::VALUES;
 use crate::views::common::drawing::Drawing;
 
 /// The drawing of the ring.

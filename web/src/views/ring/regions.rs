@@ -5,7 +5,7 @@ use std::f64::consts::{PI, TAU};
 use quorate_core::id::NodeId;
 use quorate_core::time::Time;
 
-use super::layers::{KEYS, LINKS, REQUESTS, VALUES};
+use super::layers::{KEYS, LINKS, REQUESTS};
 use super::layout::{self, BEND, Layout};
 use super::ownership::Shares;
 use super::{band, keys, nodes, region_link, traffic, walk};
@@ -19,6 +19,7 @@ use crate::text::format;
 use crate::views::cluster::Node;
 use crate::views::cluster::{Cluster, Route, idle_clients};
 use crate::views::common::drawing::Size;
+use crate::views::common::node_badge::VALUES;
 use crate::views::common::sheet::Sheet;
 use crate::views::common::tint;
 

@@ -191,7 +191,7 @@ impl DemoPage {
             if let Some(scene) = controls {
                 {parts::controls(demo, scene, &link.callback(Msg::Choose))}
             } else if task.is_none() && self.shown_question.is_none() {
-                <p class="demo-hint">{"Touch anything in the drawing, or "}<button {onclick}>{"take over from here"}</button></p>
+                <p class="demo-hint">{"Touch anything, draw a partition, or "}<button {onclick}>{"take over from here"}</button></p>
             }
         </>}
     }
