@@ -1,1 +1,2 @@
 export * from "./quorate.js";
+export * from "./lab.js";

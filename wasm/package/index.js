@@ -4,3 +4,4 @@ import init from "./quorate.js";
 await init();
 
 export * from "./quorate.js";
+export { runLab } from "./lab.js";

@@ -5,3 +5,4 @@ import { initSync } from "./quorate.js";
 initSync({ module: readFileSync(new URL("./quorate_bg.wasm", import.meta.url)) });
 
 export * from "./quorate.js";
+export { runLab } from "./lab.js";

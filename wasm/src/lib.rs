@@ -7,6 +7,7 @@ mod bench;
 mod changes;
 mod convert;
 mod faults;
+mod lab;
 mod options;
 mod response;
 mod strong;

@@ -247,7 +247,7 @@ scenario("an invalid argument throws its cause and fix, and sends nothing", (clu
 
 test("the README's examples of listing and strong keys return what their comments say", () => {
   const readme = readFileSync(join(path, "README.md"), "utf8");
-  const examples = [...readme.slice(readme.indexOf("## Listing keys")).matchAll(/```js\n(.*?)```/gs)].map(([, code]) => code);
+  const examples = [...readme.slice(readme.indexOf("## Listing keys"), readme.indexOf("## Labs")).matchAll(/```js\n(.*?)```/gs)].map(([, code]) => code);
   assert.equal(examples.length, 2);
   for (const code of examples) {
     const checked = code.replace(/^(cluster\.wait\((?:.*|.*\n(?: .*\n)+\}.*)); +\/\/ (\{.*\}|"\w+").*$/gm, "assert.deepEqual($1, $2);");

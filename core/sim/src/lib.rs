@@ -3,8 +3,8 @@
 //! actions give the same run, natively and in wasm. Like every runtime it drives nodes only through `step`, and has no
 //! back door into them.
 //!
-//! Each directory uses only those after it: `playback`, `lesson`, `swarm`, `experiments`, `model`, `engine`, `check`,
-//! `clients`, `world`, `schedule`.
+//! Each directory uses only those after it: `lab`, `playback`, `lesson`, `swarm`, `experiments`, `model`, `engine`, `check`,
+//! `clients`, `world`, `schedule`, `linearizability`.
 #![no_std]
 #![forbid(unsafe_code)]
 
@@ -18,7 +18,9 @@ mod engine;
 mod experiments;
 #[cfg(test)]
 mod fixtures;
+pub mod lab;
 pub mod lesson;
+pub mod linearizability;
 pub mod model;
 mod playback;
 mod schedule;

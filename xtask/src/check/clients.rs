@@ -48,10 +48,16 @@ pub(crate) fn check(workspace: &Workspace, progress: &mut Progress) -> Result<Ou
 
 /// Returns the command that compiles the TypeScript client, with the strictest options that a user's project may have.
 fn tsc(workspace: &Workspace, progress: &mut Progress) -> Result<Command> {
+    let mut tsc = strict_tsc(workspace, progress)?;
+    tsc.args(["--noUncheckedIndexedAccess", "--exactOptionalPropertyTypes", "--erasableSyntaxOnly", TYPESCRIPT]);
+    Ok(tsc)
+}
+
+/// Returns the TypeScript compiler, in strict mode.
+pub(super) fn strict_tsc(workspace: &Workspace, progress: &mut Progress) -> Result<Command> {
     tools::ensure_npm_packages(workspace, progress)?;
     let mut tsc = Command::new(tools::node()?);
     tsc.arg(workspace.browser_tests().join("node_modules/typescript/bin/tsc")).current_dir(workspace.root());
-    tsc.args(["--strict", "--noUncheckedIndexedAccess", "--exactOptionalPropertyTypes", "--erasableSyntaxOnly"]);
-    tsc.args(["--target", "es2022", "--module", "es2022", TYPESCRIPT]);
+    tsc.args(["--strict", "--target", "es2022", "--module", "es2022"]);
     Ok(tsc)
 }

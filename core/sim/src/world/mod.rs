@@ -17,4 +17,4 @@ pub(super) use self::evaluator::{Receipt, Script};
 pub(super) use self::host::{
     CONTROL, Host, HostOutput, Part, REPLICATION_CHANGE, Release, address_of, name_of, true_wall,
 };
-pub(super) use self::network::{DeliveryOutcome, HostIndex, Link};
+pub(super) use self::network::{DeliveryOutcome, HostIndex, Link, Network};

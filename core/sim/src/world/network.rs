@@ -88,7 +88,7 @@ impl Network {
     }
 
     /// Connects another node, which gets the next index.
-    pub(super) fn connect(&mut self, node: &NodeId) {
+    pub(crate) fn connect(&mut self, node: &NodeId) {
         let rng = Rng::labelled(self.seed, &alloc::format!("network of {node}"));
         self.senders.push(Sender { rng, traffic: Vec::new() });
     }

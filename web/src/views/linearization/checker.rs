@@ -1,6 +1,6 @@
-//! Decides whether the history of a register is linearizable, by Wing and Gong's search.
+//! Judges the history of a register, and an order that the viewer has chosen for it.
 
-use std::collections::BTreeSet;
+use quorate_sim::linearizability::{self, Effect};
 
 /// The value of a register; `None` if it is empty, as it is at first.
 pub(super) type Value<'a> = Option<&'a str>;
@@ -14,23 +14,13 @@ pub(super) struct Call {
     pub(super) value: Option<String>,
 }
 
-/// Yields the calls that real time allows next: those that no remaining call precedes.
-fn candidates(calls: &[Call], done: u32) -> impl Iterator<Item = usize> {
-    let remaining = (0..calls.len()).filter(move |index| done & (1 << index) == 0);
-    let first_end = remaining.clone().filter_map(|index| calls[index].end).min();
-    remaining.filter(move |index| first_end.is_none_or(|end| calls[*index].start <= end))
-}
-
 pub(super) fn is_linearizable(calls: &[Call]) -> bool {
-    let mut states = BTreeSet::from([(0, None)]);
-    for _ in calls {
-        for (done, held) in std::mem::take(&mut states) {
-            let legal =
-                candidates(calls, done).filter(|next| calls[*next].is_write || calls[*next].value.as_deref() == held);
-            states.extend(legal.map(|next| (done | (1 << next), calls[next].value.as_deref())));
-        }
-    }
-    !states.is_empty()
+    let calls = calls.iter().map(|Call { start, end, is_write, value }| {
+        let effect = if *is_write { Effect::Write(value.as_deref()) } else { Effect::Read(value.as_deref()) };
+        // The viewer places a point for every call, so one without a response takes effect after all others.
+        linearizability::Call { start: *start, end: end.or(Some(u64::MAX)), effect }
+    });
+    linearizability::is_linearizable(&Vec::from_iter(calls))
 }
 
 /// Returns the reads that an order contradicts, each with the value that the register holds at that point.

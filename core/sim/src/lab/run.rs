@@ -1,0 +1,388 @@
+//! One run of a lab: its clock, network, disks and clients.
+
+use alloc::collections::BTreeMap;
+use alloc::format;
+use alloc::rc::Rc;
+use alloc::string::String;
+use alloc::vec::Vec;
+use core::time::Duration;
+
+use quorate_core::id::NodeId;
+use quorate_core::rng::Rng;
+use quorate_core::time::Time;
+use serde::Serialize;
+
+use super::availability::{Standing, Standings};
+use super::check::{self, Broken, Failure};
+use super::generate::{CLIENTS, key_of};
+use super::history::{Operation, Request, Response};
+use super::{Lab, RESPONSE_MAX, SETTLING};
+use crate::schedule::describe;
+use crate::world::{Link, Network};
+use crate::{Action, ClientOperation, Schedule, node_name};
+
+/// The most messages, timers and syncs of a run. It ends a flood.
+const ITEMS_MAX: u64 = 100_000;
+const MESSAGE_BYTES_MAX: usize = 256 * 1_024;
+/// The most bytes of all messages of a run.
+const SENT_BYTES_MAX: usize = 64 * 1_024 * 1_024;
+const LOG_LINES_MAX: usize = 2_000;
+const LOG_LINE_BYTES_MAX: usize = 500;
+/// The bounds of the time that a sync takes, in milliseconds.
+const SYNC_MS: (u64, u64) = (5, 20);
+/// The time from the last step until all faults end.
+const AFTERMATH: Duration = Duration::from_millis(300);
+
+/// Something that happens to a node. The methods of [`Run`] then speak for that node.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[serde(tag = "kind", rename_all = "snake_case")]
+#[expect(missing_docs, reason = "the fields are those of a message")]
+pub enum Input {
+    /// It starts, with what it had synced.
+    Start,
+    /// A message from another node, with its body as JSON.
+    Message { src: NodeId, body: Rc<str> },
+    /// A client's request.
+    Request { src: String, msg_id: usize, body: Request },
+    /// The timer with this number expires.
+    Timer { number: u32 },
+    /// The sync with this number ends.
+    Synced { number: u32 },
+}
+
+enum Item {
+    Act(Action),
+    /// An input for whichever process a node has by then.
+    Arrival(usize, Input),
+    /// An input for one process of a node, by its number.
+    Local(usize, u32, Input),
+    EndOfFaults,
+    FinalReads,
+    End,
+}
+
+struct Node {
+    id: NodeId,
+    /// The number of its process, while it runs.
+    process: Option<u32>,
+    starts: u32,
+    /// The end of its latest sync. Syncs end in order.
+    synced_at: Time,
+    disk: Rng,
+    /// For the student's code alone, so that its draws do not shift the faults.
+    own: Rng,
+}
+
+/// A run in progress.
+pub struct Run {
+    lab: Lab,
+    now: Time,
+    queue: BTreeMap<(Time, u64), Item>,
+    items: u64,
+    network: Network,
+    nodes: Vec<Node>,
+    /// The node of the latest input.
+    current: usize,
+    standings: Standings,
+    history: Vec<Operation>,
+    sent_bytes: usize,
+    failure: Option<Failure>,
+    pub(super) messages: u64,
+    /// Faults, requests, responses and the nodes' own lines, if they are kept.
+    pub(super) log: Option<Vec<String>>,
+}
+
+impl Run {
+    pub(super) fn new(lab: Lab, schedule: &Schedule) -> Self {
+        let seed = schedule.setting.seed;
+        let node = |id: NodeId| {
+            let [disk, own] = ["disk", "code"].map(|part| Rng::labelled(seed, &format!("{part} of {id}")));
+            Node { id, process: None, starts: 0, synced_at: Time::ZERO, disk, own }
+        };
+        let mut run = Self {
+            lab,
+            now: Time::ZERO,
+            queue: BTreeMap::new(),
+            items: 0,
+            network: Network::new(schedule.setting.network, seed),
+            nodes: (0..lab.nodes()).map(node_name).map(node).collect(),
+            current: 0,
+            standings: Standings::default(),
+            history: Vec::new(),
+            sent_bytes: 0,
+            failure: None,
+            messages: 0,
+            log: None,
+        };
+        for index in 0..run.nodes.len() {
+            run.network.connect(&run.nodes[index].id);
+            run.start(index);
+        }
+        run.note_standings();
+        for step in &schedule.steps {
+            run.put(step.at, Item::Act(step.action.clone()));
+        }
+        run.put(schedule.steps.last().map_or(Time::ZERO, |step| step.at) + AFTERMATH, Item::EndOfFaults);
+        run
+    }
+
+    /// Returns the names of all nodes.
+    #[must_use]
+    pub fn nodes(&self) -> Vec<NodeId> {
+        self.nodes.iter().map(|node| node.id.clone()).collect()
+    }
+
+    /// Returns the simulated time.
+    #[must_use]
+    pub const fn now(&self) -> Time {
+        self.now
+    }
+
+    /// Advances to the next input, and returns it with the index of its node. Returns `None` at the end of the run.
+    pub fn next_input(&mut self) -> Option<(usize, Input)> {
+        while self.failure.is_none() {
+            let ((at, _), item) = self.queue.pop_first()?;
+            self.now = at;
+            let (node, input) = match item {
+                Item::Arrival(node, input) if self.nodes[node].process.is_some() => (node, input),
+                Item::Local(node, process, input) if self.nodes[node].process == Some(process) => (node, input),
+                other => {
+                    self.handle(other);
+                    continue;
+                }
+            };
+            self.current = node;
+            return Some((node, input));
+        }
+        None
+    }
+
+    /// Sends JSON to a node.
+    pub fn send(&mut self, dest: &str, body: &str) {
+        let Some(to) = self.index_of(dest) else {
+            return self.fail(&format!("sent a message to “{dest}”, which is no node; use node.reply for clients"));
+        };
+        self.messages += 1;
+        self.sent_bytes += body.len();
+        if body.len() > MESSAGE_BYTES_MAX || self.sent_bytes > SENT_BYTES_MAX {
+            return self.fail("sent too much: a message may have 256 KiB, and all those of a run 64 MiB");
+        }
+        let message = Input::Message { src: self.nodes[self.current].id.clone(), body: body.into() };
+        if to == self.current {
+            return self.put_local(self.now, message);
+        }
+        let outcome = self.network.send(self.now, self.current, to);
+        for at in [outcome.due_at].into_iter().chain(outcome.again_at).filter(|_| outcome.lost.is_none()) {
+            // The limit of a run bounds its messages, so no link is ever full.
+            self.network.arrived(self.current, to, 0);
+            self.put(at, Item::Arrival(to, message.clone()));
+        }
+    }
+
+    /// Responds to a client's request. Only the first response counts.
+    pub fn respond(&mut self, msg_id: usize, response: Response) {
+        let Some(operation) = self.history.get_mut(msg_id).filter(|operation| operation.outcome.is_none()) else {
+            return;
+        };
+        if let Some(expected) = operation.request.expects_instead(self.lab, &response) {
+            let reason = format!("must respond to {operation} with {expected}");
+            return self.fail(&reason);
+        }
+        let line = format!("{operation} returns {response}");
+        operation.outcome = Some((self.now, response));
+        self.note(line);
+        let mut finals = self.history.iter().filter(|read| read.is_final).peekable();
+        if finals.peek().is_some() && finals.all(|read| read.outcome.is_some()) {
+            self.queue.clear();
+        }
+    }
+
+    /// Sets a timer. It takes at least a millisecond, so that time passes.
+    pub fn set_timer(&mut self, number: u32, after: Duration) {
+        let after = after.clamp(Duration::from_millis(1), Duration::from_secs(3_600));
+        self.put_local(self.now + after, Input::Timer { number });
+    }
+
+    /// Starts a sync.
+    pub fn sync(&mut self, number: u32) {
+        let node = &mut self.nodes[self.current];
+        node.synced_at = node.synced_at.max(self.now + Duration::from_millis(node.disk.between(SYNC_MS.0, SYNC_MS.1)));
+        let at = node.synced_at;
+        self.put_local(at, Input::Synced { number });
+    }
+
+    /// Draws a number from the node's own stream.
+    pub fn random(&mut self) -> u32 {
+        self.nodes[self.current].own.u64() as u32
+    }
+
+    /// Adds a line of the node to the log.
+    pub fn log(&mut self, text: &str) {
+        if self.log.is_some() {
+            self.note(format!(
+                "{}: {}",
+                self.nodes[self.current].id,
+                &text[..text.floor_char_boundary(LOG_LINE_BYTES_MAX)]
+            ));
+        }
+    }
+
+    /// Ends the run because of what the node did. `what` continues a sentence that starts with its name.
+    pub fn fail(&mut self, what: &str) {
+        let reason = format!("At {}, {} {what}.", self.now, self.nodes[self.current].id);
+        self.failure.get_or_insert((Broken::Program, reason));
+    }
+
+    pub(super) const fn operations(&self) -> usize {
+        self.history.len()
+    }
+
+    /// Judges the run once it has ended.
+    pub(super) fn verdict(&self) -> Result<(), Failure> {
+        self.failure.clone().map_or(Ok(()), Err)?;
+        for operation in &self.history {
+            let is_in_time = operation.is_served() && operation.end() <= Some(operation.start + RESPONSE_MAX);
+            let node = self.index_of(operation.node.as_str());
+            if !is_in_time && node.is_some_and(|node| self.standings.must_serve(self.lab, node, operation.start)) {
+                let who = if self.lab.is_linearizable() { "A node in a stable majority" } else { "A running node" };
+                let error = operation.response().filter(|_| !operation.is_served());
+                let fate =
+                    error.map_or_else(|| "got no response in that time".into(), |error| format!("returned {error}"));
+                return Err((
+                    Broken::Availability,
+                    format!("{who} must serve a request within 1 s, but {operation} {fate}."),
+                ));
+            }
+        }
+        self.lab.keys().iter().try_for_each(|key| {
+            let is_about_key = |operation: &&Operation| operation.key().is_none_or(|own| own == key);
+            check::of_key(self.lab, &Vec::from_iter(self.history.iter().filter(is_about_key)))
+        })
+    }
+
+    fn index_of(&self, name: &str) -> Option<usize> {
+        self.nodes.iter().position(|node| node.id.as_str() == name)
+    }
+
+    fn put(&mut self, at: Time, item: Item) {
+        self.items += 1;
+        if self.items > ITEMS_MAX {
+            return self.fail(&format!("exceeded the limit of {ITEMS_MAX} messages, timers and syncs in one run"));
+        }
+        self.queue.insert((at, self.items), item);
+    }
+
+    fn put_local(&mut self, at: Time, input: Input) {
+        self.put(at, Item::Local(self.current, self.nodes[self.current].starts, input));
+    }
+
+    fn note(&mut self, line: String) {
+        if let Some(log) = self.log.as_mut().filter(|log| log.len() < LOG_LINES_MAX) {
+            log.push(format!("{}: {line}", self.now));
+        }
+    }
+
+    fn start(&mut self, index: usize) {
+        let node = &mut self.nodes[index];
+        if node.process.is_none() {
+            node.starts += 1;
+            node.process = Some(node.starts);
+            let process = node.starts;
+            // Before anything else of this instant.
+            self.queue.insert((self.now, index as u64), Item::Local(index, process, Input::Start));
+            self.items = self.items.max(self.nodes.len() as u64);
+        }
+    }
+
+    fn handle(&mut self, item: Item) {
+        match item {
+            Item::Act(Action::Client { client, node, operation, .. }) => self.request(client, &node, &operation, false),
+            Item::Act(fault) => {
+                self.note(match &fault {
+                    Action::Crash { node, .. } => format!("{node} crashes"),
+                    Action::Restart { node } => format!("{node} restarts"),
+                    other => describe::of_action(other).unwrap_or_default(),
+                });
+                self.inject(&fault);
+                self.note_standings();
+            }
+            Item::EndOfFaults => {
+                self.note("all faults end".into());
+                self.network.stop_message_faults();
+                (0..self.nodes.len()).for_each(|node| self.start(node));
+                self.note_standings();
+                self.put(self.now + SETTLING, Item::FinalReads);
+            }
+            Item::FinalReads => {
+                for (node, client) in self.nodes().iter().zip(CLIENTS.into_iter().cycle()) {
+                    for key in self.lab.keys() {
+                        self.request(client.into(), node, &ClientOperation::Get { key: key_of(key) }, true);
+                    }
+                }
+                self.put(self.now + RESPONSE_MAX, Item::End);
+            }
+            Item::End => self.queue.clear(),
+            // The process that it was for has ended.
+            Item::Arrival(..) | Item::Local(..) => {}
+        }
+    }
+
+    fn request(&mut self, client: String, node: &NodeId, operation: &ClientOperation, is_final: bool) {
+        let Some(index) = self.index_of(node.as_str()).filter(|index| self.nodes[*index].process.is_some()) else {
+            return;
+        };
+        let (request, saw) = Request::of(self.lab, &client, operation, &self.history);
+        let input = Input::Request { src: client.clone(), msg_id: self.history.len(), body: request.clone() };
+        let operation =
+            Operation { client, node: node.clone(), request, saw, start: self.now, outcome: None, is_final };
+        self.note(format!("{operation} begins"));
+        self.history.push(operation);
+        let at = self.now + self.network.client_latency();
+        self.put(at, Item::Local(index, self.nodes[index].starts, input));
+    }
+
+    fn inject(&mut self, fault: &Action) {
+        let index_of = |node: &NodeId| self.index_of(node.as_str());
+        match fault {
+            Action::Crash { node, .. } if let Some(index) = index_of(node) => self.nodes[index].process = None,
+            Action::Restart { node } if let Some(index) = index_of(node) => self.start(index),
+            Action::Heal => self.network.heal(),
+            &Action::Link { ref from, ref to, cut, loss_per_million, latency }
+                if let Some((from, to)) = index_of(from).zip(index_of(to)) =>
+            {
+                self.network.set_link(self.now, from, to, Link { cut, loss_per_million, latency });
+            }
+            Action::Partition { groups } => {
+                let sides: Vec<_> =
+                    self.nodes.iter().map(|node| groups.iter().position(|group| group.contains(&node.id))).collect();
+                for (from, own) in sides.iter().enumerate() {
+                    for (to, _) in sides.iter().enumerate().filter(|(_, other)| *other != own) {
+                        self.network.set_link(self.now, from, to, Link { cut: true, ..Link::default() });
+                    }
+                }
+            }
+            _ => {}
+        }
+    }
+
+    fn note_standings(&mut self) {
+        let (count, network) = (self.nodes.len(), &self.network);
+        let runs = |node: &usize| self.nodes[*node].process.is_some();
+        let touches = |one, other| !network.is_cut(one, other) || !network.is_cut(other, one);
+        let side_of = |node| Vec::from_iter((0..count).filter(runs).filter(|other| touches(node, *other)));
+        let standing = |node: usize| {
+            let side = side_of(node);
+            let is_flawless = |from: &usize| side.iter().all(|to| network.delivers_within(*from, *to, Duration::ZERO));
+            let is_sound = side.iter().all(|member| is_flawless(member) && side_of(*member) == side);
+            if !runs(&node) {
+                Standing::Down
+            } else if 2 * side.len() > count && is_sound && network.has_no_random_faults() {
+                Standing::InMajority
+            } else {
+                Standing::Running
+            }
+        };
+        let standings = (0..count).map(standing).collect();
+        self.standings.0.push((self.now, standings));
+    }
+}
