@@ -13,6 +13,8 @@ export interface LabFailure {
   seed: number | null;
   /** The broken guarantee, and the operations that show it. */
   reason: string;
+  /** The line of the code that threw an exception, or null. */
+  line: number | null;
   /** The minimised run: its faults, requests and responses, and the lines that the nodes logged. */
   log: string[];
 }

@@ -1,17 +1,17 @@
 // @ts-check
-// `runLab`: plays the runs of a lab with a student's code, one input at a time.
-import { Host, Process, compile, describe } from "./lab-node.js";
+// `runLab`: grades a student's code in this process, without a sandbox.
+import { inBrowser, play } from "./lab-host.js";
 import { LabEngine } from "./quorate.js";
 
 /** @typedef {import("./lab.d.ts").LabResult} LabResult */
 
-/** @typedef {(event: "unhandledRejection", listener: (error: unknown) => void) => unknown} Subscription */
+/** @typedef {(event: string, listener: (...values: unknown[]) => void) => unknown} Subscription */
 /** The globals of Node.js, which a browser lacks. */
-const { process, setImmediate } = /** @type {{ process?: { on: Subscription, off: Subscription }, setImmediate?: (run: (value?: unknown) => void) => void }} */ (
+const { process, setImmediate } = /** @type {{ process?: { on: Subscription, off: Subscription }, setImmediate: (run: (value?: unknown) => void) => void }} */ (
   /** @type {unknown} */ (globalThis)
 );
 
-/** Rejections that nobody handles do not say whose they are, so labs run one after the other. @type {Promise<unknown>} */
+/** Rejections that are not handled do not say whose they are, so labs run one after the other. @type {Promise<unknown>} */
 let latest = Promise.resolve();
 
 /** @type {typeof import("./lab.d.ts").runLab} */
@@ -31,81 +31,38 @@ async function grade(lab, source, { seeds = 50, first_seed = 0, ...unknown }) {
   if (Object.keys(unknown).length > 0) throw new Error(`the options are seeds and first_seed, not ${Object.keys(unknown)}`);
   if (![seeds, first_seed].every((number) => number === number >>> 0)) throw new Error("seeds and first_seed are whole numbers from 0");
   if (typeof source !== "string") throw new Error("the source is the text of a module");
-  const engine = new LabEngine(lab, first_seed, seeds);
-  const fail = (/** @type {unknown} */ error) => engine.fail(describe(error));
-  const stopListening = onUnhandledRejection(fail);
+  const engine = new LabEngine(JSON.stringify({ lab, scope: { seeds: { first: first_seed, count: seeds } }, explain: true }));
+  const platform = process?.on ? inNode(process) : inBrowser();
   try {
-    // Compiled by the first start, so that a syntax error is a verdict like any other exception.
-    /** @type {import("./lab-node.js").Program | undefined} */
-    let program;
-    const load = () => (program ??= compile(source));
-    for (let ids = engine.next_run(); ids.length > 0; ids = engine.next_run()) await play(engine, ids, load, fail);
+    await play((call) => engine.call(call), source, platform);
     return engine.report();
   } finally {
-    stopListening();
+    platform.close();
     engine.free();
   }
 }
 
 /**
- * @param {LabEngine} engine
- * @param {string[]} ids
- * @param {() => import("./lab-node.js").Program} load
- * @param {(error: unknown) => void} fail
+ * @param {{ on: Subscription, off: Subscription }} events
+ * @returns {ReturnType<typeof inBrowser>}
  */
-async function play(engine, ids, load, fail) {
-  const hosts = ids.map(() => new Host());
-  /** @type {Process[]} */
-  const processes = [];
-  for (let next = engine.next_input(); next; next = engine.next_input()) {
-    const [index, { kind, src, body, msg_id, number }] = next;
-    const dest = ids[index];
-    const deliver = () => {
-      switch (kind) {
-        case "start":
-          processes[index] = new Process(engine, hosts[index], dest, ids);
-          return processes[index].start(load());
-        case "message":
-          return processes[index].receive({ src, dest, body: JSON.parse(body) });
-        case "request":
-          if (body.context) body.context = JSON.parse(body.context);
-          return processes[index].receive({ src, dest, body: { ...body, msg_id } });
-        default:
-          return processes[index].resume(number);
-      }
-    };
-    new Promise((resolve) => resolve(deliver())).catch(fail);
-    // The next task begins only after every promise that can settle has, so they all belong to this input.
-    await nextTask();
-  }
-}
-
-/** @returns {Promise<unknown>} */
-function nextTask() {
-  if (setImmediate) return new Promise((resolve) => setImmediate(resolve));
-  const { port1, port2 } = (channel ??= new MessageChannel());
-  return new Promise((resolve) => {
-    port1.onmessage = resolve;
-    port2.postMessage(null);
-  });
-}
-
-/** A browser delays `setTimeout` by milliseconds. @type {MessageChannel | undefined} */
-let channel;
-
-/**
- * @param {(error: unknown) => void} listener
- * @returns {() => void} What removes the listener.
- */
-function onUnhandledRejection(listener) {
-  if (process?.on) {
-    process.on("unhandledRejection", listener);
-    return () => process.off("unhandledRejection", listener);
-  }
-  const relay = (/** @type {PromiseRejectionEvent} */ event) => {
-    event.preventDefault();
-    listener(event.reason);
+function inNode(events) {
+  const rejections = new Map();
+  const add = (/** @type {unknown} */ reason, /** @type {unknown} */ promise) => rejections.set(promise, reason);
+  const remove = (/** @type {unknown} */ promise) => rejections.delete(promise);
+  events.on("unhandledRejection", add);
+  events.on("rejectionHandled", remove);
+  return {
+    nextTask: () => new Promise((resolve) => setImmediate(resolve)),
+    async takeRejections() {
+      const reasons = [...rejections.values()];
+      rejections.clear();
+      return reasons;
+    },
+    locate: () => undefined,
+    close() {
+      events.off("unhandledRejection", add);
+      events.off("rejectionHandled", remove);
+    },
   };
-  addEventListener("unhandledrejection", relay);
-  return () => removeEventListener("unhandledrejection", relay);
 }

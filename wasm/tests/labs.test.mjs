@@ -70,6 +70,19 @@ for (const [lab, name, mistake, right, wrong, reason] of WRONG) {
   });
 }
 
+for (const lab of Object.keys(CORRECT)) {
+  test(`${lab}: the starter code passes the first stage, and no other`, async () => {
+    const starter = readFileSync(new URL(`../../web/labs/${lab}.js`, import.meta.url), "utf8");
+    assert.equal((await runLab(lab, starter)).failure.stage, "unreliable network");
+  });
+}
+
+test("a failure among random faults is minimised to a few requests", async () => {
+  const { failure } = await runLab("register", source("abd").replace("if (isNewer({ stamp }, held(key)))", ""));
+  const beforeTheEnd = failure.log.slice(0, failure.log.findIndex((line) => line.endsWith("all faults end")));
+  assert.ok(beforeTheEnd.filter((line) => line.endsWith("begins")).length <= 4, failure.log.join("\n"));
+});
+
 test("a failure is minimised, has the node's log lines, and is the same each time", async () => {
   const code = source("broadcast-gossip").replace(SYNC, `${NO_WAIT} console.log("has", [...known]);`);
   const [{ failure }, again] = await Promise.all([runLab("broadcast", code), runLab("broadcast", code)]);
@@ -110,7 +123,7 @@ test("nodes share no variable of the module", async () => {
 
 test("invalid arguments are rejected with their names", async () => {
   for (const [lab, options, message] of [
-    ["raft", {}, /the labs are broadcast/],
+    ["raft", {}, /expected one of `broadcast`/],
     ["counter", { seed: 1 }, /not seed/],
     ["counter", { seeds: -1 }, /whole numbers/],
     ["counter", { seeds: 1e6 }, /at most 100000 seeds/],

@@ -11,7 +11,7 @@ use super::{Lab, RESPONSE_MAX, SETTLING};
 pub(super) enum Standing {
     Down,
     Running,
-    /// It is one of a majority whose links among each other are flawless, and that hears from nobody else.
+    /// It is one of a majority whose links among each other are flawless, and that hears from no other node.
     InMajority,
 }
 

@@ -14,8 +14,10 @@ use crate::linearizability::{Call, Effect, is_linearizable};
 /// What a solution can get wrong. A failure is minimised within its kind.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Broken {
-    /// It threw an exception, exceeded a limit, or sent a malformed response.
-    Program,
+    /// It threw an exception, or sent something malformed. The hash of the message tells such mistakes apart.
+    Program(u64),
+    /// It exceeded a limit.
+    Flood,
     Availability,
     Invented,
     Lost,

@@ -9,13 +9,13 @@ use quorate_core::time::Time;
 use serde::{Deserialize, Serialize};
 
 use super::Lab;
+use super::trace::Seconds;
 use crate::ClientOperation;
 
 /// The body of a client's request, without its `msg_id`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[serde(tag = "type", rename_all = "snake_case")]
-#[expect(missing_docs, reason = "the manual of the JavaScript package has a table of them")]
-pub enum Request {
+pub(super) enum Request {
     Broadcast {
         message: i64,
     },
@@ -49,8 +49,7 @@ pub enum Request {
 /// The body of a response.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
 #[serde(tag = "type", rename_all = "snake_case")]
-#[expect(missing_docs, reason = "the manual of the JavaScript package has a table of them")]
-pub enum Response {
+pub(super) enum Response {
     BroadcastOk {},
     AddOk {},
     ReadOk { messages: Option<Vec<i64>>, value: Option<i64> },
@@ -209,7 +208,7 @@ impl fmt::Display for Operation {
             Request::Write { key, value } => write!(f, "write of {key} = {value}"),
             Request::Cas { key, from, to } => write!(f, "cas of {key} from {from} to {to}"),
         }?;
-        write!(f, " at {} ({})", self.node, self.start)
+        write!(f, " at {} ({})", self.node, Seconds(self.start))
     }
 }
 

@@ -1,5 +1,5 @@
-//! Labs: a student writes the node, and seeded faults judge it. The student's code runs elsewhere. A [`Run`] hands out
-//! one input at a time, and is told what the node does with it.
+//! Labs: a student writes the node, and seeded faults judge it. The student's code runs elsewhere. A [`Session`] hands
+//! out one input at a time, and receives what the node does with it.
 //!
 //! A lab's run is a [`crate::Schedule`], so that the simulator's network and minimiser apply. `history` says what its client
 //! actions mean in each lab.
@@ -10,14 +10,16 @@ mod generate;
 mod grader;
 mod history;
 mod run;
+mod session;
+mod trace;
 
 use core::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-pub use self::grader::{Counterexample, Grader, Report};
-pub use self::history::{Request, Response};
-pub use self::run::{Input, Run};
+pub use self::grader::{Case, Counterexample, Job, Progress, Replay, Report, Scope};
+pub use self::session::Session;
+pub use self::trace::{Event, EventKind, Fate, Seconds};
 
 /// The time within which a node must respond, if it has to.
 const RESPONSE_MAX: Duration = Duration::from_secs(1);
@@ -56,22 +58,30 @@ impl Lab {
 }
 
 /// The faults of a run. Each stage adds to those before it.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum Stage {
     /// Messages only take time.
-    #[serde(rename = "no faults")]
     NoFaults,
     /// They are also lost, duplicated and held up.
-    #[serde(rename = "unreliable network")]
     UnreliableNetwork,
     /// Links are cut.
-    #[serde(rename = "partitions")]
     Partitions,
     /// Nodes lose their memory, and what they have not synced.
-    #[serde(rename = "crashes")]
     Crashes,
 }
 
 impl Stage {
-    const ALL: [Self; 4] = [Self::NoFaults, Self::UnreliableNetwork, Self::Partitions, Self::Crashes];
+    /// The stages, in the order in which they run.
+    pub const ALL: [Self; 4] = [Self::NoFaults, Self::UnreliableNetwork, Self::Partitions, Self::Crashes];
+
+    /// Returns its name.
+    #[must_use]
+    pub const fn name(self) -> &'static str {
+        match self {
+            Self::NoFaults => "no faults",
+            Self::UnreliableNetwork => "unreliable network",
+            Self::Partitions => "partitions",
+            Self::Crashes => "crashes",
+        }
+    }
 }

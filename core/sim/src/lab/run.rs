@@ -11,23 +11,25 @@ use quorate_core::id::NodeId;
 use quorate_core::rng::Rng;
 use quorate_core::time::Time;
 use serde::Serialize;
+use xxhash_rust::xxh64::xxh64;
 
 use super::availability::{Standing, Standings};
 use super::check::{self, Broken, Failure};
 use super::generate::{CLIENTS, key_of};
 use super::history::{Operation, Request, Response};
+use super::trace::{Event, EventKind, Fate, Seconds, Trace, describe_message};
 use super::{Lab, RESPONSE_MAX, SETTLING};
 use crate::schedule::describe;
 use crate::world::{Link, Network};
-use crate::{Action, ClientOperation, Schedule, node_name};
+use crate::{Action, ClientOperation, Schedule, Setting, node_name};
 
-/// The most messages, timers and syncs of a run. It ends a flood.
-const ITEMS_MAX: u64 = 100_000;
+/// The most calls of all nodes in a run. It ends a flood.
+const CALLS_MAX: u32 = 100_000;
 const MESSAGE_BYTES_MAX: usize = 256 * 1_024;
 /// The most bytes of all messages of a run.
 const SENT_BYTES_MAX: usize = 64 * 1_024 * 1_024;
-const LOG_LINES_MAX: usize = 2_000;
-const LOG_LINE_BYTES_MAX: usize = 500;
+/// The most bytes of an error's message.
+const MISTAKE_BYTES_MAX: usize = 500;
 /// The bounds of the time that a sync takes, in milliseconds.
 const SYNC_MS: (u64, u64) = (5, 20);
 /// The time from the last step until all faults end.
@@ -36,12 +38,17 @@ const AFTERMATH: Duration = Duration::from_millis(300);
 /// Something that happens to a node. The methods of [`Run`] then speak for that node.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[serde(tag = "kind", rename_all = "snake_case")]
-#[expect(missing_docs, reason = "the fields are those of a message")]
-pub enum Input {
+pub(super) enum Input {
     /// It starts, with what it had synced.
     Start,
     /// A message from another node, with its body as JSON.
-    Message { src: NodeId, body: Rc<str> },
+    Message {
+        src: NodeId,
+        body: Rc<str>,
+        /// The index of its sender, and the length of the trace when it was sent.
+        #[serde(skip)]
+        origin: (usize, usize),
+    },
     /// A client's request.
     Request { src: String, msg_id: usize, body: Request },
     /// The timer with this number expires.
@@ -68,17 +75,20 @@ struct Node {
     starts: u32,
     /// The end of its latest sync. Syncs end in order.
     synced_at: Time,
-    disk: Rng,
+    /// The time of its latest draw for a message or a sync, and the number of draws at that time.
+    draws: (Time, u64),
     /// For the student's code alone, so that its draws do not shift the faults.
     own: Rng,
 }
 
 /// A run in progress.
-pub struct Run {
+pub(super) struct Run {
     lab: Lab,
+    setting: Setting,
     now: Time,
     queue: BTreeMap<(Time, u64), Item>,
     items: u64,
+    calls: u32,
     network: Network,
     nodes: Vec<Node>,
     /// The node of the latest input.
@@ -88,22 +98,25 @@ pub struct Run {
     sent_bytes: usize,
     failure: Option<Failure>,
     pub(super) messages: u64,
-    /// Faults, requests, responses and the nodes' own lines, if they are kept.
-    pub(super) log: Option<Vec<String>>,
+    /// The line of the code that made it fail.
+    pub(super) line: Option<u32>,
+    pub(super) trace: Option<Trace>,
 }
 
 impl Run {
-    pub(super) fn new(lab: Lab, schedule: &Schedule) -> Self {
+    pub(super) fn new(lab: Lab, schedule: &Schedule, is_traced: bool) -> Self {
         let seed = schedule.setting.seed;
         let node = |id: NodeId| {
-            let [disk, own] = ["disk", "code"].map(|part| Rng::labelled(seed, &format!("{part} of {id}")));
-            Node { id, process: None, starts: 0, synced_at: Time::ZERO, disk, own }
+            let own = Rng::labelled(seed, &format!("code of {id}"));
+            Node { id, process: None, starts: 0, synced_at: Time::ZERO, draws: (Time::ZERO, 0), own }
         };
         let mut run = Self {
             lab,
+            setting: schedule.setting.clone(),
             now: Time::ZERO,
             queue: BTreeMap::new(),
             items: 0,
+            calls: 0,
             network: Network::new(schedule.setting.network, seed),
             nodes: (0..lab.nodes()).map(node_name).map(node).collect(),
             current: 0,
@@ -112,13 +125,23 @@ impl Run {
             sent_bytes: 0,
             failure: None,
             messages: 0,
-            log: None,
+            line: None,
+            trace: is_traced.then(Trace::default),
         };
         for index in 0..run.nodes.len() {
             run.network.connect(&run.nodes[index].id);
             run.start(index);
         }
         run.note_standings();
+        let network = schedule.setting.network;
+        let faults = [
+            ("loses", network.loss_per_million),
+            ("duplicates", network.duplicate_per_million),
+            ("delays", network.tail_per_million),
+        ];
+        for (fault, rate) in faults.into_iter().filter(|(_, rate)| *rate > 0) {
+            run.note_network(format!("the network {fault} {} % of the messages", rate / 10_000));
+        }
         for step in &schedule.steps {
             run.put(step.at, Item::Act(step.action.clone()));
         }
@@ -127,19 +150,17 @@ impl Run {
     }
 
     /// Returns the names of all nodes.
-    #[must_use]
-    pub fn nodes(&self) -> Vec<NodeId> {
+    pub(super) fn nodes(&self) -> Vec<NodeId> {
         self.nodes.iter().map(|node| node.id.clone()).collect()
     }
 
-    /// Returns the simulated time.
-    #[must_use]
-    pub const fn now(&self) -> Time {
-        self.now
+    pub(super) const fn has_failed(&self) -> bool {
+        self.failure.is_some()
     }
 
-    /// Advances to the next input, and returns it with the index of its node. Returns `None` at the end of the run.
-    pub fn next_input(&mut self) -> Option<(usize, Input)> {
+    /// Advances to the next input, and returns it after the index of its node and the time in milliseconds. Returns
+    /// `None` at the end of the run.
+    pub(super) fn next_input(&mut self) -> Option<(usize, u64, Input)> {
         while self.failure.is_none() {
             let ((at, _), item) = self.queue.pop_first()?;
             self.now = at;
@@ -152,27 +173,46 @@ impl Run {
                 }
             };
             self.current = node;
-            return Some((node, input));
+            self.note_message(node, &input, Fate::Delivered);
+            if matches!(input, Input::Synced { .. }) {
+                self.note(node, EventKind::Synced, |id| format!("{id}’s sync ends"));
+            }
+            return Some((node, at.as_ms(), input));
         }
         None
     }
 
+    pub(super) fn count_call(&mut self) {
+        self.calls = self.calls.saturating_add(1);
+        if self.calls > CALLS_MAX {
+            self.flood(&format!("exceeded the limit of {CALLS_MAX} messages, timers and other calls in one run"));
+        }
+    }
+
     /// Sends JSON to a node.
-    pub fn send(&mut self, dest: &str, body: &str) {
+    pub(super) fn send(&mut self, dest: &str, body: &str) {
         let Some(to) = self.index_of(dest) else {
-            return self.fail(&format!("sent a message to “{dest}”, which is no node; use node.reply for clients"));
+            return self
+                .fail(&format!("sent a message to “{dest}”, which is no node; use node.reply for clients"), None);
         };
         self.messages += 1;
-        self.sent_bytes += body.len();
+        self.sent_bytes = self.sent_bytes.saturating_add(body.len());
         if body.len() > MESSAGE_BYTES_MAX || self.sent_bytes > SENT_BYTES_MAX {
-            return self.fail("sent too much: a message may have 256 KiB, and all those of a run 64 MiB");
+            return self.flood("sent too much: a message may have 256 KiB, and all those of a run 64 MiB");
         }
-        let message = Input::Message { src: self.nodes[self.current].id.clone(), body: body.into() };
+        let origin = (self.current, self.trace.as_ref().map_or(0, |trace| trace.events.len()));
+        let message = Input::Message { src: self.nodes[self.current].id.clone(), body: body.into(), origin };
         if to == self.current {
             return self.put_local(self.now, message);
         }
+        let rng = self.draw(self.current);
+        self.network.reseed(self.current, rng);
         let outcome = self.network.send(self.now, self.current, to);
-        for at in [outcome.due_at].into_iter().chain(outcome.again_at).filter(|_| outcome.lost.is_none()) {
+        if outcome.lost.is_some() {
+            let fate = if self.network.is_cut(self.current, to) { Fate::Cut } else { Fate::Lost };
+            return self.note_message(to, &message, fate);
+        }
+        for at in [outcome.due_at].into_iter().chain(outcome.again_at) {
             // The limit of a run bounds its messages, so no link is ever full.
             self.network.arrived(self.current, to, 0);
             self.put(at, Item::Arrival(to, message.clone()));
@@ -180,17 +220,17 @@ impl Run {
     }
 
     /// Responds to a client's request. Only the first response counts.
-    pub fn respond(&mut self, msg_id: usize, response: Response) {
+    pub(super) fn respond(&mut self, msg_id: usize, response: Response) {
         let Some(operation) = self.history.get_mut(msg_id).filter(|operation| operation.outcome.is_none()) else {
             return;
         };
         if let Some(expected) = operation.request.expects_instead(self.lab, &response) {
             let reason = format!("must respond to {operation} with {expected}");
-            return self.fail(&reason);
+            return self.fail(&reason, None);
         }
-        let line = format!("{operation} returns {response}");
+        let text = format!("{operation} returns {response}");
         operation.outcome = Some((self.now, response));
-        self.note(line);
+        self.note(self.current, EventKind::Response, |_| text);
         let mut finals = self.history.iter().filter(|read| read.is_final).peekable();
         if finals.peek().is_some() && finals.all(|read| read.outcome.is_some()) {
             self.queue.clear();
@@ -198,39 +238,67 @@ impl Run {
     }
 
     /// Sets a timer. It takes at least a millisecond, so that time passes.
-    pub fn set_timer(&mut self, number: u32, after: Duration) {
+    pub(super) fn set_timer(&mut self, number: u32, after: Duration) {
         let after = after.clamp(Duration::from_millis(1), Duration::from_secs(3_600));
         self.put_local(self.now + after, Input::Timer { number });
     }
 
     /// Starts a sync.
-    pub fn sync(&mut self, number: u32) {
-        let node = &mut self.nodes[self.current];
-        node.synced_at = node.synced_at.max(self.now + Duration::from_millis(node.disk.between(SYNC_MS.0, SYNC_MS.1)));
-        let at = node.synced_at;
+    pub(super) fn sync(&mut self, number: u32) {
+        let end = self.now + Duration::from_millis(self.draw(self.current).between(SYNC_MS.0, SYNC_MS.1));
+        let at = self.nodes[self.current].synced_at.max(end);
+        self.nodes[self.current].synced_at = at;
         self.put_local(at, Input::Synced { number });
     }
 
     /// Draws a number from the node's own stream.
-    pub fn random(&mut self) -> u32 {
+    pub(super) fn random(&mut self) -> u32 {
         self.nodes[self.current].own.u64() as u32
     }
 
-    /// Adds a line of the node to the log.
-    pub fn log(&mut self, text: &str) {
-        if self.log.is_some() {
-            self.note(format!(
-                "{}: {}",
-                self.nodes[self.current].id,
-                &text[..text.floor_char_boundary(LOG_LINE_BYTES_MAX)]
-            ));
-        }
+    /// Adds the node's own text to the trace.
+    pub(super) fn note_own(&mut self, kind: EventKind, text: String) {
+        self.note(self.current, kind, |_| text);
     }
 
     /// Ends the run because of what the node did. `what` continues a sentence that starts with its name.
-    pub fn fail(&mut self, what: &str) {
-        let reason = format!("At {}, {} {what}.", self.now, self.nodes[self.current].id);
-        self.failure.get_or_insert((Broken::Program, reason));
+    pub(super) fn fail(&mut self, what: &str, line: Option<u32>) {
+        let what = describe_mistake(what, line);
+        self.end(Broken::Program(xxh64(what.as_bytes(), 0)), &what, line);
+    }
+
+    /// Fails the run for a mistake that belongs to no node and no time.
+    pub(super) fn reject(&mut self, sentence: &str, line: Option<u32>) {
+        if self.failure.is_none() {
+            let reason = format!("{}.", describe_mistake(sentence, line));
+            self.failure = Some((Broken::Program(xxh64(reason.as_bytes(), 0)), reason));
+            self.line = line;
+        }
+    }
+
+    fn flood(&mut self, what: &str) {
+        self.end(Broken::Flood, what, None);
+    }
+
+    fn end(&mut self, broken: Broken, what: &str, line: Option<u32>) {
+        if self.failure.is_none() {
+            self.failure = Some((broken, format!("At {}, {} {what}.", Seconds(self.now), self.nodes[self.current].id)));
+            self.line = line;
+            self.note(self.current, EventKind::Mistake, |id| format!("{id} {what}"));
+        }
+    }
+
+    /// Returns the randomness of one message or sync. It depends on the node and the time, not on earlier draws, so the
+    /// minimiser can remove one request without changing the fate of all others.
+    fn draw(&mut self, node: usize) -> Rng {
+        let (at, earlier) = self.nodes[node].draws;
+        let number = if at == self.now { earlier + 1 } else { 0 };
+        self.nodes[node].draws = (self.now, number);
+        let mut seed = [0; 32];
+        for (bytes, word) in seed.chunks_mut(8).zip([self.setting.seed, node as u64, self.now.0, number]) {
+            bytes.copy_from_slice(&word.to_le_bytes());
+        }
+        Rng::from_seed(seed)
     }
 
     pub(super) const fn operations(&self) -> usize {
@@ -266,9 +334,6 @@ impl Run {
 
     fn put(&mut self, at: Time, item: Item) {
         self.items += 1;
-        if self.items > ITEMS_MAX {
-            return self.fail(&format!("exceeded the limit of {ITEMS_MAX} messages, timers and syncs in one run"));
-        }
         self.queue.insert((at, self.items), item);
     }
 
@@ -276,9 +341,32 @@ impl Run {
         self.put(at, Item::Local(self.current, self.nodes[self.current].starts, input));
     }
 
-    fn note(&mut self, line: String) {
-        if let Some(log) = self.log.as_mut().filter(|log| log.len() < LOG_LINES_MAX) {
-            log.push(format!("{}: {line}", self.now));
+    /// Adds an event of a node to the trace, if there is one. `text` is given the node's name.
+    fn note(&mut self, node: usize, kind: EventKind, text: impl FnOnce(&NodeId) -> String) {
+        if let Some(trace) = &mut self.trace {
+            trace.push(Event { at: self.now, node: Some(node), kind, text: text(&self.nodes[node].id) });
+        }
+    }
+
+    fn note_message(&mut self, to: usize, input: &Input, fate: Fate) {
+        if let Input::Message { body, origin: (from, sent), .. } = input {
+            self.note(to, EventKind::Message { from: *from, sent: *sent, fate }, |_| describe_message(body));
+        }
+    }
+
+    fn note_network(&mut self, text: String) {
+        let Some(trace) = &mut self.trace else { return };
+        let links = (0..self.nodes.len()).flat_map(|from| (0..self.nodes.len()).map(move |to| (from, to)));
+        let cut = links.filter(|(from, to)| self.network.is_cut(*from, *to)).collect();
+        trace.push(Event { at: self.now, node: None, kind: EventKind::Network(cut), text });
+    }
+
+    fn crash(&mut self, index: usize) {
+        let node = &mut self.nodes[index];
+        if node.process.take().is_some() {
+            let when = if node.synced_at > self.now { " before its sync has ended" } else { "" };
+            node.synced_at = Time::ZERO;
+            self.note(index, EventKind::Crash, |id| format!("{id} crashes{when}"));
         }
     }
 
@@ -291,6 +379,9 @@ impl Run {
             // Before anything else of this instant.
             self.queue.insert((self.now, index as u64), Item::Local(index, process, Input::Start));
             self.items = self.items.max(self.nodes.len() as u64);
+            if process > 1 {
+                self.note(index, EventKind::Restart, |id| format!("{id} restarts"));
+            }
         }
     }
 
@@ -298,17 +389,12 @@ impl Run {
         match item {
             Item::Act(Action::Client { client, node, operation, .. }) => self.request(client, &node, &operation, false),
             Item::Act(fault) => {
-                self.note(match &fault {
-                    Action::Crash { node, .. } => format!("{node} crashes"),
-                    Action::Restart { node } => format!("{node} restarts"),
-                    other => describe::of_action(other).unwrap_or_default(),
-                });
                 self.inject(&fault);
                 self.note_standings();
             }
             Item::EndOfFaults => {
-                self.note("all faults end".into());
                 self.network.stop_message_faults();
+                self.note_network("all faults end".into());
                 (0..self.nodes.len()).for_each(|node| self.start(node));
                 self.note_standings();
                 self.put(self.now + SETTLING, Item::FinalReads);
@@ -322,8 +408,9 @@ impl Run {
                 self.put(self.now + RESPONSE_MAX, Item::End);
             }
             Item::End => self.queue.clear(),
+            Item::Arrival(node, input) => self.note_message(node, &input, Fate::Down),
             // The process that it was for has ended.
-            Item::Arrival(..) | Item::Local(..) => {}
+            Item::Local(..) => {}
         }
     }
 
@@ -335,17 +422,18 @@ impl Run {
         let input = Input::Request { src: client.clone(), msg_id: self.history.len(), body: request.clone() };
         let operation =
             Operation { client, node: node.clone(), request, saw, start: self.now, outcome: None, is_final };
-        self.note(format!("{operation} begins"));
+        self.note(index, EventKind::Request, |_| format!("{operation} begins"));
         self.history.push(operation);
-        let at = self.now + self.network.client_latency();
+        let mut rng = self.draw(index);
+        let at = self.now + self.setting.network.latency(&mut rng);
         self.put(at, Item::Local(index, self.nodes[index].starts, input));
     }
 
     fn inject(&mut self, fault: &Action) {
         let index_of = |node: &NodeId| self.index_of(node.as_str());
         match fault {
-            Action::Crash { node, .. } if let Some(index) = index_of(node) => self.nodes[index].process = None,
-            Action::Restart { node } if let Some(index) = index_of(node) => self.start(index),
+            Action::Crash { node, .. } if let Some(index) = index_of(node) => return self.crash(index),
+            Action::Restart { node } if let Some(index) = index_of(node) => return self.start(index),
             Action::Heal => self.network.heal(),
             &Action::Link { ref from, ref to, cut, loss_per_million, latency }
                 if let Some((from, to)) = index_of(from).zip(index_of(to)) =>
@@ -361,8 +449,9 @@ impl Run {
                     }
                 }
             }
-            _ => {}
+            _ => return,
         }
+        self.note_network(describe::of_action(fault).unwrap_or_default());
     }
 
     fn note_standings(&mut self) {
@@ -385,4 +474,9 @@ impl Run {
         let standings = (0..count).map(standing).collect();
         self.standings.0.push((self.now, standings));
     }
+}
+
+fn describe_mistake(what: &str, line: Option<u32>) -> String {
+    let what = what[..what.floor_char_boundary(MISTAKE_BYTES_MAX)].trim_end_matches('.');
+    line.map_or_else(|| what.into(), |line| format!("{what} in line {line}"))
 }

@@ -93,6 +93,11 @@ impl Network {
         self.senders.push(Sender { rng, traffic: Vec::new() });
     }
 
+    /// Replaces the randomness of a sender's next messages.
+    pub(crate) fn reseed(&mut self, sender: HostIndex, rng: Rng) {
+        self.senders[sender].rng = rng;
+    }
+
     /// Draws the latency of a message between a client and a node.
     pub(crate) fn client_latency(&mut self) -> Duration {
         self.setting.latency(&mut self.clients)
