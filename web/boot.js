@@ -9,11 +9,26 @@ try {
   // A browser that keeps nothing for this page has the theme of the system.
 }
 
+// The document names the program: a node that serves its dashboard names another one than for the playground.
+const program = document.querySelector('link[rel="modulepreload"]').href;
+const isLive = "live" in document.documentElement.dataset;
+const started = new Set();
+async function start(module) {
+  if (started.has(module)) return;
+  started.add(module);
+  const { default: init } = await import(module);
+  await init();
+}
+
 // The start page is plain HTML, so it is shown or hidden before the program has loaded.
 const route = () => {
   const isEmbedded = new URLSearchParams(location.search).get("embed") === "1";
   const isStart = !isEmbedded && ["", "#demos"].includes(location.hash);
   document.documentElement.dataset.route = isStart ? "start" : "app";
+  // Labs and grading are a program of their own, which the other pages need not download.
+  const isLabs = !isLive && /^#(lab=|grade$)/.test(location.hash);
+  document.getElementById("labs").hidden = !isLabs;
+  start(isLabs ? "./labs.js" : program);
   if (location.hash === "#demos") document.getElementById("demos")?.scrollIntoView();
   else scrollTo(0, 0);
 };
@@ -21,7 +36,7 @@ route();
 addEventListener("hashchange", route);
 
 // The start page's simulator loads beside the program, which takes it over with the events that it has missed.
-if (document.documentElement.dataset.route === "start" && !("live" in document.documentElement.dataset)) {
+if (document.documentElement.dataset.route === "start" && !isLive) {
   const worker = new Worker("./worker_loader.js", { type: "module" });
   const missed = [];
   worker.onmessage = ({ data }) => missed.push(new MessageEvent("message", { data }));
@@ -32,7 +47,3 @@ if (document.documentElement.dataset.route === "start" && !("live" in document.d
     return worker;
   };
 }
-
-// The document names the program: a node that serves its dashboard names another one than for the playground.
-const { default: init } = await import(document.querySelector('link[rel="modulepreload"]').href);
-await init();

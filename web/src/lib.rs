@@ -12,9 +12,10 @@
 //!   text        platform
 //! ```
 //!
-//! There are five binaries, so that a visitor loads only what the page needs: the playground (`main.rs`), its Web
-//! Workers for the simulator, for exercises and for files, and the dashboard, which a node selects in the HTML that it
-//! serves. They are one package, so that the core is compiled once. The UI and its workers exchange postcard messages.
+//! There are several binaries, so that a visitor loads only what the page needs: the playground (`main.rs`), its Web
+//! Workers for the simulator, for exercises and for files, the labs with their engine, and the dashboard, which a node
+//! selects in the HTML that it serves. They are one package, so that the core is compiled once. The UI and its workers
+//! exchange postcard messages.
 
 pub mod components;
 pub mod dashboard;

@@ -42,16 +42,16 @@ async function assertProgress(page, completed, next) {
   assert.deepEqual(await addresses(page.getByRole("link", { name: "Continue · " })), [next, next]);
 }
 
-test("without JavaScript, it lists every demo, handout, lesson and exercise once", () =>
+test("without JavaScript, it lists every demo, handout, lesson, exercise and lab once", () =>
   visit({ ...PROJECTOR, javaScriptEnabled: false }, async (page) => {
     await page.getByText("Quorate is a replicated key-value store").waitFor();
     const expected = [];
-    for (const kind of ["demo", "lesson", "exercise"]) {
+    for (const kind of ["demo", "lesson", "exercise", "lab"]) {
       const directory = new URL(`../${kind}s/`, import.meta.url);
-      for (const name of await readdir(directory)) {
+      for (const name of (await readdir(directory)).filter((file) => file.endsWith(".json"))) {
         const { title, summary, minutes, level } = JSON.parse(await readFile(new URL(name, directory), "utf8"));
         const address = `#${kind}=${name.replace(".json", "")}`;
-        expected.push(`${address} ${title} ${{ demo: summary, lesson: `${minutes} min`, exercise: level }[kind]}`);
+        expected.push(`${address} ${title} ${{ demo: summary, lesson: `${minutes} min`, exercise: level, lab: level }[kind]}`);
         if (kind === "demo") expected.push(`${address}&print Handout`);
       }
     }
@@ -89,7 +89,7 @@ test("progress survives a reload, follows other tabs, and can be reset", () =>
     await other.evaluate(() => localStorage.setItem("quorate.lessons", "old-news=3 my-own=1"));
     await assertProgress(page, ["#demo=quorums", "#lesson=old-news"], "#lesson=any-two-may-die");
     await other.evaluate(() => localStorage.setItem("quorate.completed", "#exercise=figure-8"));
-    await assertProgress(page, ["#lesson=old-news", "#exercise=figure-8"], "#demo=consistent-hashing");
+    await assertProgress(page, ["#lesson=old-news", "#exercise=figure-8"], "#lab=consensus");
     await other.close();
     await assertAccessible(page);
     assert.equal(await page.evaluate(() => document.body.scrollWidth), PHONE.viewport.width);

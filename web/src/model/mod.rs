@@ -13,6 +13,7 @@ pub(crate) mod faults;
 pub(crate) mod filter;
 pub(crate) mod focus;
 pub(crate) mod freshness;
+pub mod lab;
 pub(crate) mod live;
 pub(crate) mod membership;
 pub(crate) mod metrics;

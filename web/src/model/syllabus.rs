@@ -1,4 +1,4 @@
-//! The course: the built-in demos, lessons and exercises, as six lectures. The start page in `index.html` and
+//! The course: the built-in demos, lessons, exercises and labs, as six lectures. The start page in `index.html` and
 //! docs/teaching.md list them in this order.
 
 /// A kind of course material.
@@ -7,19 +7,20 @@ pub(crate) enum Kind {
     Demo,
     Lesson,
     Exercise,
+    Lab,
 }
 
 impl Kind {
     /// Returns the URL fragment of an item, such as `#demo=quorums`.
     pub(crate) fn address(self, id: &str) -> String {
-        format!("#{}={id}", ["demo", "lesson", "exercise"][self as usize])
+        format!("#{}={id}", ["demo", "lesson", "exercise", "lab"][self as usize])
     }
 }
 
 /// Defines the lectures, and embeds the file of each item. A binary contains only the kinds of files that it uses.
 macro_rules! course {
-    ($(demos: $($demo:literal),+; lessons: $($lesson:literal),+; exercises: $($exercise:literal),+;)+) => {
-        const LECTURES: [[&[&str]; 3]; 6] = [$([&[$($demo),+], &[$($lesson),+], &[$($exercise),+]]),+];
+    ($(demos: $($demo:literal),+; lessons: $($lesson:literal),+; exercises: $($exercise:literal),+; $(labs: $($lab:literal),+;)?)+) => {
+        const LECTURES: [[&[&str]; 4]; 6] = [$([&[$($demo),+], &[$($lesson),+], &[$($exercise),+], &[$($($lab),+)?]]),+];
         pub(crate) const DEMOS: [(&str, &str); 14] = course!("demos": $($($demo)+)+);
         pub(crate) const LESSONS: [(&str, &str); 14] = course!("lessons": $($($lesson)+)+);
         pub(crate) const EXERCISES: [(&str, &str); 10] = course!("exercises": $($($exercise)+)+);
@@ -34,24 +35,29 @@ course! {
     demos: "happens-before", "vector-clocks", "crdts";
         lessons: "merge-the-carts", "the-item-that-came-back", "the-clock-decides";
         exercises: "newest-wins";
+        labs: "counter", "siblings";
     demos: "gossip", "hinted-handoff", "merkle-trees";
         lessons: "framed", "a-note-at-the-neighbours", "one-in-five-hundred";
         exercises: "lost-hint", "no-fsync";
+        labs: "broadcast";
     demos: "linearizability", "cap", "regions";
         lessons: "two-hold-one-lock";
         exercises: "empty-replica";
+        labs: "register";
     demos: "raft-elections", "raft-replication";
         lessons: "nothing-is-decided";
         exercises: "hasty-follower", "double-vote";
     demos: "raft-safety";
         lessons: "who-may-lead", "the-leader-who-was-not-told";
         exercises: "stale-leader", "figure-8";
+        labs: "consensus";
 }
 
 /// Returns every item of the course in order.
 pub(crate) fn items() -> impl Iterator<Item = (Kind, &'static str)> {
-    let lists =
-        LECTURES.into_iter().flat_map(|lists| [Kind::Demo, Kind::Lesson, Kind::Exercise].into_iter().zip(lists));
+    let lists = LECTURES
+        .into_iter()
+        .flat_map(|lists| [Kind::Demo, Kind::Lesson, Kind::Exercise, Kind::Lab].into_iter().zip(lists));
     lists.flat_map(|(kind, ids)| ids.iter().map(move |id| (kind, *id)))
 }
 

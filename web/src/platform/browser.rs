@@ -188,17 +188,25 @@ pub(crate) fn remembered() -> Option<String> {
 /// Selects the text of an element or an input field, and copies it. Returns false if it is only selected. Unlike the
 /// Clipboard API, this works on pages served over plain HTTP.
 pub(crate) fn copy_contents(element: &Element) -> bool {
-    let call = |object: &JsValue, method: &str, argument: &JsValue| {
-        Reflect::get(object, &method.into()).ok()?.dyn_into::<Function>().ok()?.call1(object, argument).ok()
-    };
     let copy = || {
         match element.dyn_ref::<HtmlInputElement>() {
             Some(field) => field.select(),
-            None => _ = call(&call(&document(), "getSelection", &JsValue::UNDEFINED)?, "selectAllChildren", element)?,
+            None => _ = call(&call(&document(), "getSelection", &[])?, "selectAllChildren", &[element])?,
         }
-        call(&document(), "execCommand", &"copy".into())?.as_bool()
+        call(&document(), "execCommand", &[&"copy".into()])?.as_bool()
     };
     copy().unwrap_or(false)
+}
+
+/// Replaces the selection of the focused field as typing does, so that Undo works.
+pub(crate) fn type_text(text: &str) {
+    let command = if text.is_empty() { "delete" } else { "insertText" };
+    call(&document(), "execCommand", &[&command.into(), &JsValue::FALSE, &text.into()]);
+}
+
+fn call(object: &JsValue, method: &str, arguments: &[&JsValue]) -> Option<JsValue> {
+    let method: Function = Reflect::get(object, &method.into()).ok()?.dyn_into().ok()?;
+    method.apply(object, &arguments.iter().collect()).ok()
 }
 
 /// Copies the element before the button that was pressed.

@@ -14,6 +14,8 @@ use web_sys::{MessageEvent, Worker, WorkerOptions, WorkerType};
 pub(crate) const CLUSTER: &str = "./worker_loader.js";
 /// The script of the exercises' Worker.
 pub(crate) const HOMEWORK: &str = "./homework_loader.js";
+/// The script of the Worker that judges a lab.
+pub(crate) const LAB_ENGINE: &str = "./lab-engine_loader.js";
 /// The script of the file Worker.
 pub(crate) const FILES: &str = "./files_loader.js";
 

@@ -3,12 +3,14 @@
 
 pub(crate) mod app;
 pub(crate) mod command;
+pub mod coursework;
 pub mod demo;
 mod exercise;
 pub(crate) mod export;
 pub mod files;
 mod frame;
 mod grade;
+mod lab;
 pub(crate) mod lesson;
 pub mod msg;
 mod own_file;

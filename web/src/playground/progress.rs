@@ -10,7 +10,7 @@ use crate::platform::browser;
 const STORAGE_KEY: &str = "quorate.completed";
 /// Holds the student ID that was typed last.
 pub(super) const STUDENT_KEY: &str = "quorate.student";
-/// The start of the names of the exercises' solutions.
+/// The start of the names of the exercises' solutions, and of the labs' code.
 pub(super) const SOLUTION_PREFIX: &str = "quorate.solution.";
 
 /// Records an item as completed, unless it is outside the course, like a teacher's own demo.
@@ -28,7 +28,8 @@ pub(crate) fn is_complete(kind: Kind, id: &str) -> bool {
 
 /// Removes what a student has left in this browser, after a confirmation.
 pub(crate) fn reset() {
-    let question = "Mark all demos, lessons and exercises as not done, and remove the student ID and its solutions?";
+    let question =
+        "Mark the whole course as not done, and remove the student ID, its solutions, and the code of the labs?";
     if window().confirm_with_message(question) == Ok(true) {
         browser::keep(STORAGE_KEY, "");
         SolvedLessons::default().forget();

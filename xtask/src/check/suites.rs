@@ -111,6 +111,8 @@ pub(crate) fn wasm(workspace: &Workspace, progress: &mut Progress, depth: Depth)
     // The labs' types come from the declarations that were just generated.
     let mut tsc = super::clients::strict_tsc(workspace, progress)?;
     command::run(tsc.args(["--noEmit", "--checkJs", "--lib", "esnext,dom"]).arg(package.join("lab.js")))?;
+    let mut tsc = super::clients::strict_tsc(workspace, progress)?;
+    command::run(tsc.args(["--noEmit", "--checkJs", "--lib", "esnext,webworker", "web/lab-sandbox.js"]))?;
     let mut tests = Command::new(node);
     tests.arg("--test").args(test_files(&workspace.root().join("wasm/tests"))?).current_dir(workspace.root());
     tests.env("QUORATE_PACKAGE", package);

@@ -73,6 +73,11 @@ pub(crate) const CONTENT_SECURITY_POLICY: &str = "default-src 'none'; script-src
     worker-src 'self'; connect-src 'self'; style-src 'self' 'unsafe-inline'; img-src 'self' data:; font-src 'self'; \
     base-uri 'none'; form-action 'none'; frame-ancestors 'none'";
 
+/// The frame that runs a student's code in a lab. Its own `meta` element denies it all resources.
+pub(crate) const LAB_SANDBOX: &str = "lab-sandbox.html";
+/// The policy of that frame, which never gets the node's origin, whoever opens it.
+pub(crate) const LAB_SANDBOX_POLICY: &str = "sandbox allow-scripts";
+
 impl Page {
     /// Returns the file at `path` (relative to the root of the web UI, without a leading slash), if it exists.
     pub fn file(self, path: &str) -> Option<Asset> {

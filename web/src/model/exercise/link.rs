@@ -11,7 +11,7 @@ use xxhash_rust::xxh64::xxh64;
 use super::protocol::{BUILD, Rejection, Submission};
 
 /// The longest fragment. It fits a spreadsheet's cell.
-const LINK_BYTES_MAX: usize = 16 * 1_024;
+pub(crate) const LINK_BYTES_MAX: usize = 16 * 1_024;
 const STUDENT_CHARS_MAX: usize = 100;
 /// More than the longest word.
 const APPENDED_BYTES_MAX: usize = 100;
@@ -19,13 +19,20 @@ const HASH_DIGITS: usize = 8;
 /// Stands for a space. Mail programs and forms decode `%20` and `+`, which would split the link.
 const SPACE: &str = "~";
 
-impl Submission {
-    /// Parses a URL fragment.
-    pub(crate) fn from_link(fragment: &str) -> Result<Self, Rejection> {
+/// The content of a link to the solution of an exercise or a lab.
+pub(crate) struct Envelope {
+    pub(crate) name: String,
+    pub(crate) student: String,
+    pub(crate) payload: Vec<u8>,
+}
+
+impl Envelope {
+    /// Parses a URL fragment. `kind` is the name of its first parameter.
+    pub(crate) fn open(fragment: &str, kind: &str, own_build: &str) -> Result<Self, Rejection> {
         if fragment.len() > LINK_BYTES_MAX {
             return Err(Rejection::Oversized(LINK_BYTES_MAX, "characters in its link".into()));
         }
-        let [exercise, student, token] = ["exercise", "student", "solution"].map(|name| parameter(fragment, name));
+        let [name, student, token] = [kind, "student", "solution"].map(|name| parameter(fragment, name));
         if student.is_empty() && token.is_empty() {
             return Err(Rejection::NoSolution);
         }
@@ -34,26 +41,37 @@ impl Submission {
         }
         let (body, checksum) = token.split_at(token.len() - HASH_DIGITS);
         let (build, rest) = body.split_at(HASH_DIGITS);
-        let (owner, actions) = rest.split_at(HASH_DIGITS);
-        if checksum != hash(&format!("{exercise} {body}")) {
+        let (owner, payload) = rest.split_at(HASH_DIGITS);
+        if checksum != hash(&format!("{name} {body}")) {
             Err(Rejection::Broken)
         } else if owner != hash(&student) {
             Err(Rejection::Foreign)
-        } else if build != BUILD {
+        } else if build != own_build {
             Err(Rejection::OtherBuild(build.into()))
         } else {
-            let actions = URL_SAFE_NO_PAD.decode(actions).or(Err(Rejection::Broken))?;
-            let (steps, end, hash) = postcard::from_bytes(&actions).or(Err(Rejection::Broken))?;
-            Ok(Self { exercise, student, steps, end, hash })
+            Ok(Self { name, student, payload: URL_SAFE_NO_PAD.decode(payload).or(Err(Rejection::Broken))? })
         }
     }
 
-    pub(crate) fn link(&self) -> String {
-        let actions = postcard::to_allocvec(&(&self.steps, self.end, self.hash)).expect("actions are serialisable");
-        let (exercise, student) = (&self.exercise, utf8_percent_encode(&self.student, NON_ALPHANUMERIC));
-        let body = format!("{BUILD}{}{}", hash(&self.student), URL_SAFE_NO_PAD.encode(actions));
-        format!("exercise={exercise}&student={student}&solution={body}{}", hash(&format!("{exercise} {body}")))
+    pub(crate) fn seal(&self, kind: &str, build: &str) -> String {
+        let (name, student) = (&self.name, utf8_percent_encode(&self.student, NON_ALPHANUMERIC));
+        let body = format!("{build}{}{}", hash(&self.student), URL_SAFE_NO_PAD.encode(&self.payload));
+        format!("{kind}={name}&student={student}&solution={body}{}", hash(&format!("{name} {body}")))
             .replace("%20", SPACE)
+    }
+}
+
+impl Submission {
+    /// Parses a URL fragment.
+    pub(crate) fn from_link(fragment: &str) -> Result<Self, Rejection> {
+        let Envelope { name, student, payload } = Envelope::open(fragment, "exercise", BUILD)?;
+        let (steps, end, hash) = postcard::from_bytes(&payload).or(Err(Rejection::Broken))?;
+        Ok(Self { exercise: name, student, steps, end, hash })
+    }
+
+    pub(crate) fn link(&self) -> String {
+        let payload = postcard::to_allocvec(&(&self.steps, self.end, self.hash)).expect("actions are serialisable");
+        Envelope { name: self.exercise.clone(), student: self.student.clone(), payload }.seal("exercise", BUILD)
     }
 }
 

@@ -5,18 +5,30 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::table::Table;
 use crate::model::exercise::link::{parameter, student_id};
 use crate::model::exercise::{Rejection, Submission, Verdict};
+use crate::model::lab::link::Solution;
 
 const PENDING: &str = "pending";
-const PASSED: &str = "passed";
+pub(super) const PASSED: &str = "passed";
+pub(super) const FAILED: &str = "failed";
+
+/// A result and its reason. Only "failed" means that the solution is wrong.
+pub(super) type Grade = (&'static str, String);
+
+/// The content of an intact link.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) enum Work {
+    Exercise(Submission),
+    Lab(Solution),
+}
 
 pub(super) struct Entry {
     pub(super) row: usize,
-    url: String,
+    pub(super) url: String,
     pub(super) student: String,
+    /// The ID of the exercise or the lab.
     pub(super) exercise: String,
-    pub(super) submission: Option<Submission>,
-    /// The result and its reason. Only "failed" means that the solution is wrong.
-    pub(super) grade: (&'static str, String),
+    pub(super) submission: Option<Work>,
+    pub(super) grade: Grade,
     /// What a teacher should check by hand.
     pub(super) notes: Vec<String>,
 }
@@ -24,20 +36,23 @@ pub(super) struct Entry {
 impl Entry {
     fn new(row: usize, url: &str) -> Self {
         let fragment = url.split_once('#').unwrap_or_default().1;
-        let read = Submission::from_link(fragment);
+        let (kind, read) = if fragment.starts_with("lab=") {
+            ("lab", Solution::from_link(fragment).map(Work::Lab))
+        } else {
+            ("exercise", Submission::from_link(fragment).map(Work::Exercise))
+        };
+        let [student, exercise] = ["student", kind].map(|name| parameter(fragment, name));
         let grade = match &read {
-            Ok(it) if it.student.is_empty() => ("foreign", "A practice run. Solve it under a student ID.".into()),
+            Ok(_) if student.is_empty() => ("foreign", "A practice run. Solve it under a student ID.".into()),
             Ok(_) => (PENDING, String::new()),
             Err(rejection) => grade(rejection),
         };
-        let [student, exercise] = ["student", "exercise"].map(|name| parameter(fragment, name));
         Self { row, url: url.into(), student, exercise, submission: read.ok(), grade, notes: Vec::new() }
     }
 
     /// Compares the link's ID with the one under which it was handed in.
     fn check_id(&mut self, id: &str) {
-        // A spreadsheet saves 123456789012 as 1.23457E+11.
-        if id.is_empty() || id.contains("E+1") {
+        if !is_usable_id(id) {
             self.notes.push("ID not checked: its cell is empty or rounded.".into());
         } else if id_key(id) != id_key(&self.student) {
             self.grade = ("foreign", format!("Made under the ID “{}”, but handed in under “{id}”.", self.student));
@@ -69,23 +84,19 @@ impl Gradebook {
     }
 
     /// Returns the next submission to replay.
-    pub(super) fn pending(&self) -> Option<&Submission> {
+    pub(super) fn pending(&self) -> Option<&Work> {
         self.entries.iter().find(|entry| entry.grade.0 == PENDING)?.submission.as_ref()
     }
 
-    /// Records the verdict on the pending submission and its copies. There is none if the replay crashed or hung.
-    pub(super) fn record(&mut self, verdict: Option<&Verdict>) {
-        let grade = match verdict {
-            Some(Ok(evidence)) => (PASSED, evidence.sentence.clone()),
-            Some(Err(rejection)) => grade(rejection),
-            None => ("not graded", "The replay crashed or timed out. Grade it again.".into()),
-        };
+    /// Records the grade of the pending submission and its copies.
+    pub(super) fn record(&mut self, grade: &Grade) {
         let graded = self.pending().cloned();
         for entry in self.entries.iter_mut().filter(|entry| entry.grade.0 == PENDING && entry.submission == graded) {
-            entry.grade.clone_from(&grade);
+            entry.grade.clone_from(grade);
         }
         if self.pending().is_none() {
             self.mark_repeats();
+            self.mark_shared_code();
         }
     }
 
@@ -100,6 +111,23 @@ impl Gradebook {
                 Some((first, _)) if *result == PASSED => notes.push(format!("Repeats the pass of no. {first}.")),
                 Some((first, own)) if **own == *submission => notes.push(format!("Same solution as no. {first}.")),
                 _ => {}
+            }
+        }
+    }
+
+    /// Marks the labs for which another student has handed in the same code, apart from white space.
+    fn mark_shared_code(&mut self) {
+        let mut groups: BTreeMap<String, Vec<&mut Entry>> = BTreeMap::new();
+        for entry in self.entries.iter_mut().filter(|entry| entry.grade.0 == PASSED) {
+            if let Some(Work::Lab(solution)) = &entry.submission {
+                groups.entry(solution.code.split_whitespace().collect()).or_default().push(entry);
+            }
+        }
+        for group in groups.values_mut() {
+            let owners: Vec<_> = group.iter().map(|entry| (entry.row, id_key(&entry.student))).collect();
+            for (entry, (_, own)) in group.iter_mut().zip(&owners) {
+                let other = owners.iter().find(|(_, id)| id != own);
+                entry.notes.extend(other.map(|(row, _)| format!("Same code as no. {}.", row + 1)));
             }
         }
     }
@@ -143,9 +171,23 @@ fn add_missing(entries: &mut Vec<Entry>) {
     entries.sort_by_key(|entry| entry.row);
 }
 
-fn grade(rejection: &Rejection) -> (&'static str, String) {
+/// A spreadsheet saves 123456789012 as 1.23457E+11.
+pub(super) fn is_usable_id(cell: &str) -> bool {
+    !cell.trim().is_empty() && !cell.contains("E+1")
+}
+
+/// Returns the grade for the verdict on an exercise. There is none if the replay crashed or hung.
+pub(super) fn grade_of(verdict: Option<&Verdict>) -> Grade {
+    match verdict {
+        Some(Ok(evidence)) => (PASSED, evidence.sentence.clone()),
+        Some(Err(rejection)) => grade(rejection),
+        None => ("not graded", "The replay crashed or timed out. Grade it again.".into()),
+    }
+}
+
+fn grade(rejection: &Rejection) -> Grade {
     let result = match rejection {
-        Rejection::NoViolation | Rejection::AlsoWithoutBug => "failed",
+        Rejection::NoViolation | Rejection::AlsoWithoutBug => FAILED,
         Rejection::NoSolution => "missing",
         Rejection::Broken | Rejection::Forbidden(_) => "broken",
         Rejection::Foreign => "foreign",

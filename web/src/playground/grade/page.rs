@@ -1,22 +1,30 @@
-//! The page's component: it takes the input, and sends the Worker one submission at a time.
+//! The page's component: it takes the input, and grades one submission at a time.
 
 use gloo::timers::callback::Timeout;
 use gloo::utils::document;
+use quorate_sim::lab::Job;
 use web_sys::{File, FileList, HtmlInputElement, HtmlSelectElement, HtmlTextAreaElement};
 use yew::prelude::*;
 
 use super::file::{self, ENCODINGS};
-use super::gradebook::Gradebook;
-use super::results::{self, Filter};
+use super::gradebook::{Grade, Gradebook, Work, grade_of};
+use super::points::Points;
+use super::results::{self, Action, Listing};
+use super::settings::Settings;
 use super::table::Table;
 use crate::components::icon;
-use crate::model::exercise::{BUILD, Request, Response};
-use crate::platform::browser::{focus_on, remember, remembered, save};
+use crate::model::exercise::{BUILD, Rejection, Request, Response};
+use crate::model::lab::link::Solution;
+use crate::platform::browser::{focus_on, save};
 use crate::platform::worker::{HOMEWORK, Link};
+use crate::playground::lab::catalog::Assignment;
+use crate::playground::lab::trial::{NOT_LOADED, STUCK, Trial, Update};
 
 const REPLAY_TIMEOUT_MS: u32 = 60_000;
-const NO_LINKS: &str = "No solution link was found. Each contains “#exercise=”. Paste the addresses, not their labels.";
-const NO_WORKER: &str = "The simulator could not be loaded. Check the connection, and grade again.";
+/// A lab gets this much more time for each seed.
+const SEED_TIMEOUT_MS: u32 = 5_000;
+const NO_LINKS: &str =
+    "No solution link was found. Each contains “#exercise=” or “#lab=”. Paste the addresses, not their labels.";
 
 pub(crate) enum Msg {
     Files(Option<FileList>),
@@ -24,11 +32,11 @@ pub(crate) enum Msg {
     Encoding(usize),
     Paste(String),
     Text(Result<String, &'static str>),
-    /// `None` if the Worker crashed or timed out.
+    /// `None` if the exercises' Worker crashed.
     Worker(Option<Box<Response>>),
-    Filter(Filter),
-    IdColumn(Option<usize>),
-    Download,
+    Trial(Update),
+    TimedOut,
+    Results(Action),
 }
 
 #[derive(Default)]
@@ -39,9 +47,13 @@ pub(crate) struct GradePage {
     /// A position in [`ENCODINGS`].
     encoding: usize,
     book: Option<Gradebook>,
-    filter: Filter,
+    settings: Settings,
+    /// The rows on display, and the index of the first.
+    listing: (Listing, usize),
     error: &'static str,
+    /// The exercises' Worker.
     worker: Option<Link>,
+    trial: Option<Trial>,
     /// Set while a replay is in progress.
     timeout: Option<Timeout>,
 }
@@ -53,29 +65,108 @@ impl GradePage {
         context.link().send_future(async move { Msg::Text(file::read(&file, encoding).await) });
     }
 
-    /// Terminates the Worker, so that no late verdict arrives, and starts another if there is work left.
-    fn restart(&mut self, context: &Context<Self>) {
-        (self.worker, self.timeout) = (None, None);
-        if self.book.as_ref().and_then(Gradebook::pending).is_some() {
-            let link = context.link().clone();
-            self.worker = Link::open(HOMEWORK, move |response| link.send_message(Msg::Worker(response))).ok();
-            self.error = if self.worker.is_none() { NO_WORKER } else { "" };
+    /// Ends any replay, so that no late verdict arrives, and starts again with another gradebook.
+    fn restart(&mut self, context: &Context<Self>, book: Gradebook) {
+        self.settings.id_column = book.id_column;
+        self.settings.store();
+        (self.book, self.worker, self.error) = (Some(book), None, "");
+        self.grade_next(context);
+    }
+
+    fn grade_next(&mut self, context: &Context<Self>) {
+        (self.trial, self.timeout) = (None, None);
+        let Some(book) = &mut self.book else { return };
+        while let Some(Work::Lab(solution)) = book.pending()
+            && let Some(grade) = self.settings.known_grade(solution)
+        {
+            book.record(&grade);
         }
+        let link = context.link().clone();
+        let limit_ms = match (book.pending(), &self.worker) {
+            (None, _) => return self.worker = None,
+            (Some(Work::Exercise(_)), None) => {
+                // Its first message leads back here.
+                self.worker = Link::open(HOMEWORK, move |response| link.send_message(Msg::Worker(response))).ok();
+                return self.error = if self.worker.is_none() { NOT_LOADED } else { "" };
+            }
+            (Some(Work::Exercise(submission)), Some(worker)) => {
+                worker.say(&Request::Grade(submission.clone()));
+                REPLAY_TIMEOUT_MS
+            }
+            (Some(Work::Lab(Solution { lab, code, .. })), _) => {
+                let Some(Assignment { lab, .. }) = Assignment::find(lab) else {
+                    return self.record(context, &grade_of(Some(&Err(Rejection::UnknownExercise))));
+                };
+                let job = Job { lab, scope: self.settings.seeds.scope(), explain: false };
+                self.trial = Trial::start(&job, code, link.callback(Msg::Trial));
+                REPLAY_TIMEOUT_MS + SEED_TIMEOUT_MS * self.settings.seeds.count()
+            }
+        };
+        self.timeout = Some(Timeout::new(limit_ms, move || link.send_message(Msg::TimedOut)));
+    }
+
+    fn record(&mut self, context: &Context<Self>, grade: &Grade) {
+        self.book.iter_mut().for_each(|book| book.record(grade));
+        self.grade_next(context);
+    }
+
+    /// Gives up the replay in progress.
+    fn abandon(&mut self, context: &Context<Self>) {
+        self.worker = None;
+        self.record(context, &grade_of(None));
     }
 
     fn receive(&mut self, context: &Context<Self>, response: Option<&Response>) {
-        let (Some(book), Some(worker)) = (&mut self.book, &self.worker) else { return };
         match response {
-            Some(Response::Ready) => {}
-            Some(Response::Graded(verdict)) => book.record(Some(verdict)),
-            Some(_) => return,
-            None if self.timeout.is_some() => book.record(None),
-            None => return self.error = NO_WORKER,
+            Some(Response::Ready) => self.grade_next(context),
+            Some(Response::Graded(verdict)) => self.record(context, &grade_of(Some(verdict))),
+            Some(_) => {}
+            None if self.timeout.is_some() => self.abandon(context),
+            None => self.error = NOT_LOADED,
         }
-        let Some(submission) = response.and_then(|_| book.pending()) else { return self.restart(context) };
-        worker.say(&Request::Grade(submission.clone()));
-        let link = context.link().clone();
-        self.timeout = Some(Timeout::new(REPLAY_TIMEOUT_MS, move || link.send_message(Msg::Worker(None))));
+    }
+
+    /// Handles news of a lab. Returns true if the page has changed.
+    fn follow(&mut self, context: &Context<Self>, update: Update) -> bool {
+        let Some(Work::Lab(solution)) = self.book.as_ref().and_then(Gradebook::pending) else { return false };
+        let (has_passed, reason) = match update {
+            Update::Progress(_) => return false,
+            Update::NotLoaded => {
+                (self.trial, self.timeout, self.error) = (None, None, NOT_LOADED);
+                return true;
+            }
+            Update::Stuck(stage) => (false, format!("Stage “{}”: {STUCK}", stage.name())),
+            Update::Judged(report) => match report.failure {
+                Some(failure) => (false, format!("Stage “{}”: {}", failure.stage.name(), failure.reason)),
+                None => (true, format!("Passed all {} runs.", report.runs)),
+            },
+        };
+        self.settings.note_grade(solution, has_passed, reason);
+        self.grade_next(context);
+        true
+    }
+
+    fn act(&mut self, context: &Context<Self>, action: Action) {
+        let Some(book) = self.book.take() else { return };
+        let points = || Points::new(&book, &self.settings.excluded);
+        match action {
+            Action::IdColumn(column) => return self.restart(context, Gradebook::with_id_column(book.table, column)),
+            Action::Seeds(seeds) => {
+                self.settings.seeds = seeds;
+                return self.restart(context, Gradebook::with_id_column(book.table, book.id_column));
+            }
+            Action::List(listing, first) => self.listing = (listing, first),
+            Action::Toggle(item) => {
+                if !self.settings.excluded.remove(item) {
+                    self.settings.excluded.insert(item.into());
+                }
+                self.settings.store();
+            }
+            Action::SaveResults => save("quorate-grades.csv", &book.to_csv()),
+            Action::SaveGradebook => save("quorate-gradebook.csv", &points().to_csv()),
+            Action::SaveForCanvas => save("quorate-canvas.csv", &points().to_canvas_csv()),
+        }
+        self.book = Some(book);
     }
 }
 
@@ -84,11 +175,13 @@ impl Component for GradePage {
     type Properties = ();
 
     fn create(context: &Context<Self>) -> Self {
-        if let Some(text) = remembered() {
-            context.link().send_message(Msg::Text(Ok(text)));
-        }
         document().set_title("Grade homework · Quorate");
-        Self::default()
+        let mut page = Self { settings: Settings::load(), ..Self::default() };
+        if let Some(table) = Table::read(&page.settings.text) {
+            let column = page.settings.id_column.filter(|column| *column < table.header.len());
+            page.restart(context, Gradebook::with_id_column(table, column));
+        }
+        page
     }
 
     fn update(&mut self, context: &Context<Self>, msg: Msg) -> bool {
@@ -108,14 +201,15 @@ impl Component for GradePage {
                 context.link().send_message(Msg::Text(Ok(text)));
             }
             Msg::Text(text) => {
-                let table = text.and_then(|text| {
-                    // It is graded again after a reload or Back.
-                    Table::read(&text).inspect(|_| remember("grade", &text)).ok_or(NO_LINKS)
-                });
-                self.error = table.as_ref().err().copied().unwrap_or_default();
-                let Ok(table) = table else { return true };
-                (self.book, self.filter) = (Some(Gradebook::new(table)), Filter::default());
-                self.restart(context);
+                let (table, text) = match text.and_then(|text| Ok((Table::read(&text).ok_or(NO_LINKS)?, text))) {
+                    Ok(read) => read,
+                    Err(error) => {
+                        self.error = error;
+                        return true;
+                    }
+                };
+                (self.settings.text, self.listing) = (text, Default::default());
+                self.restart(context, Gradebook::new(table));
                 // Each arrow key in the encoding menu reads the file again, so the menu keeps the focus.
                 let is_in_menu = document().active_element().is_some_and(|element| element.tag_name() == "SELECT");
                 if !is_in_menu {
@@ -123,12 +217,9 @@ impl Component for GradePage {
                 }
             }
             Msg::Worker(response) => self.receive(context, response.as_deref()),
-            Msg::Filter(filter) => self.filter = filter,
-            Msg::IdColumn(column) => {
-                self.book = self.book.take().map(|book| Gradebook::with_id_column(book.table, column));
-                self.restart(context);
-            }
-            Msg::Download => self.book.iter().for_each(|book| save("quorate-grades.csv", &book.to_csv())),
+            Msg::Trial(update) => return self.follow(context, update),
+            Msg::TimedOut => self.abandon(context),
+            Msg::Results(action) => self.act(context, action),
         }
         true
     }
@@ -157,7 +248,7 @@ impl Component for GradePage {
             </header>
             <main>
                 <h1>{"Grade homework"}</h1>
-                <p>{"Each solution is replayed in this browser, with the bug and without it. Nothing is uploaded."}</p>
+                <p>{"Exercises are replayed in this browser, and labs run in a sandbox. Nothing is uploaded."}</p>
                 <label for="grade-list">{"Paste solution links or spreadsheet rows, or drop a CSV file"}</label>
                 <textarea id="grade-list" ref={&self.list} wrap="off" spellcheck="false"
                     placeholder="Ada Lovelace, 1815, …#exercise=early-ack&student=1815&solution=…" />
@@ -177,7 +268,7 @@ impl Component for GradePage {
                     <p class="bad" role="alert">{self.error}</p>
                 </div>
                 if let Some(book) = &self.book {
-                    {results::view(book, self.filter, &link.callback(Msg::Filter), &link.callback(Msg::IdColumn), &link.callback(|()| Msg::Download))}
+                    {results::view(book, &self.settings, self.listing, &link.callback(Msg::Results))}
                 }
             </main>
         </div>}

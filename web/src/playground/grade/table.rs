@@ -40,6 +40,8 @@ pub(super) struct Table {
     pub(super) title: String,
     pub(super) header: Vec<String>,
     pub(super) rows: Vec<Row>,
+    /// The headings of the columns that the input left empty. A learning platform may need them back.
+    pub(super) blank: Vec<String>,
     delimiter: u8,
 }
 
@@ -77,12 +79,15 @@ impl Table {
         }
         let name = |column: usize| names.get(column).filter(|name| is_filled(name)).cloned();
         let header = columns.iter().map(|column| name(*column).unwrap_or_else(|| format!("Column {}", column + 1)));
-        Some(Self { title: records.concat().join(" "), header: header.collect(), rows, delimiter })
+        let is_blank =
+            |column: &usize| !body.iter().any(|record| record.get(*column).is_some_and(|cell| is_filled(cell)));
+        let blank = (0..names.len()).filter(is_blank).filter_map(name).collect();
+        Some(Self { title: records.concat().join(" "), header: header.collect(), rows, blank, delimiter })
     }
 
     /// Formats one line of CSV. A spreadsheet that saved semicolons also expects them.
     pub(super) fn csv_line<'a>(&self, cells: impl Iterator<Item = &'a str>) -> String {
-        let cells: Vec<String> = cells.map(quote).collect();
+        let cells: Vec<String> = cells.map(|cell| quote(cell, is_formula(cell) || is_converted(cell))).collect();
         cells.join(if self.delimiter == b';' { ";" } else { "," }) + "\r\n"
     }
 }
@@ -133,16 +138,27 @@ fn records(text: &[u8], delimiter: u8, quoting: bool) -> Vec<Vec<String>> {
 /// Rates a delimiter: the right one isolates the links, and gives neighbouring rows the same width.
 fn fit(records: &[Vec<String>]) -> usize {
     let is_isolated = |cell: &String| {
-        cell.contains("exercise") && !cell.bytes().any(|byte| byte == b'"' || DELIMITERS.contains(&byte))
+        (cell.contains("exercise") || !links::starts(cell).is_empty())
+            && !cell.bytes().any(|byte| byte == b'"' || DELIMITERS.contains(&byte))
     };
     let aligned = records.windows(2).filter(|pair| pair[0].len() > 1 && pair[0].len() == pair[1].len());
     records.iter().filter(|record| record.iter().any(is_isolated)).count() + aligned.count()
 }
 
-/// Quotes a cell, after an apostrophe if a spreadsheet would evaluate it, or convert it to another number or a date.
-fn quote(cell: &str) -> String {
+/// Formats one line of CSV for a learning platform, which reads `007` as it is.
+pub(super) fn import_line(cells: &[String]) -> String {
+    let cells: Vec<String> = cells.iter().map(|cell| quote(cell, is_formula(cell))).collect();
+    cells.join(",") + "\r\n"
+}
+
+/// Returns true if a spreadsheet would evaluate a cell. A lone `-` is Moodle's empty date.
+fn is_formula(cell: &str) -> bool {
+    cell.trim() != "-" && cell.trim().starts_with(['=', '+', '-', '@', '＝', '＋', '－', '＠'])
+}
+
+/// Returns true if a spreadsheet would convert a cell to another number, a date or a truth value.
+fn is_converted(cell: &str) -> bool {
     let text = cell.trim();
-    let is_formula = text.starts_with(['=', '+', '-', '@', '＝', '＋', '－', '＠']);
     let is_numeric = text.starts_with(|c: char| c.is_ascii_digit())
         && text.chars().all(|c| c.is_ascii_digit() || "eE+-.,/:% ".contains(c));
     let survives =
@@ -150,7 +166,11 @@ fn quote(cell: &str) -> String {
     // Such as `TRUE`, or the date `MAR01`.
     let word = text.trim_matches(|c: char| !c.is_alphabetic()).to_ascii_lowercase();
     let is_date = word.len() < text.len() && word.len() >= 3 && MONTHS.iter().any(|month| month.starts_with(&word));
-    let is_converted = is_date || text.eq_ignore_ascii_case("true") || text.eq_ignore_ascii_case("false");
-    let prefix = if is_formula || is_converted || (is_numeric && !survives) { "'" } else { "" };
+    is_date || text.eq_ignore_ascii_case("true") || text.eq_ignore_ascii_case("false") || (is_numeric && !survives)
+}
+
+/// Quotes a cell. An apostrophe keeps it text in a spreadsheet.
+fn quote(cell: &str, needs_apostrophe: bool) -> String {
+    let prefix = if needs_apostrophe { "'" } else { "" };
     format!("\"{prefix}{}\"", cell[..cell.floor_char_boundary(CELL_BYTES_MAX)].replace('"', "\"\""))
 }

@@ -1,17 +1,43 @@
 //! Tests of grading, from the pasted text to the CSV file.
 
+use std::collections::BTreeSet;
+
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use quorate_core::time::Time;
 use xxhash_rust::xxh64::xxh64;
 
-use super::gradebook::Gradebook;
+use super::gradebook::{FAILED, Gradebook, PASSED, Work, grade_of};
+use super::points::Points;
 use super::table::Table;
 use crate::model::exercise::{Evidence, Rejection, Submission};
+use crate::model::lab::link::Solution;
 
 fn link(student: &str) -> String {
     let (exercise, student) = ("early-ack".into(), student.into());
     let submission = Submission { exercise, student, steps: Vec::new(), end: Time::ZERO, hash: u64::MAX };
     format!("https://a.example/#{}", submission.link())
+}
+
+fn lab_link(student: &str, code: &str) -> String {
+    format!(
+        "https://a.example/#{}",
+        Solution { lab: "counter".into(), student: student.into(), code: code.into() }.link()
+    )
+}
+
+/// Grades a table. Every exercise passes, and every lab whose code says so.
+fn graded(text: &str) -> Gradebook {
+    let mut book = read(text);
+    while let Some(work) = book.pending() {
+        let is_wrong = matches!(work, Work::Lab(solution) if !solution.code.contains("right"));
+        book.record(&(if is_wrong { FAILED } else { PASSED }, String::new()));
+    }
+    book
+}
+
+/// Returns the lines of a file, without their quotes.
+fn lines(csv: &str) -> Vec<String> {
+    csv.replace(['"', '\u{feff}'], "").lines().map(String::from).collect()
 }
 
 /// Reads a table in which `$` stands for a link of the student 007.
@@ -62,8 +88,11 @@ fn tables_keep_every_row_and_tie_links_to_ids() {
 
 #[test]
 fn links_survive_mail_and_scanners() {
-    let plain = link("zoë ~& 李");
-    let encoded = utf8_percent_encode(&plain, NON_ALPHANUMERIC).to_string();
+    [link("zoë ~& 李"), lab_link("zoë ~& 李", "// code")].iter().for_each(|plain| survives(plain));
+}
+
+fn survives(plain: &str) {
+    let encoded = utf8_percent_encode(plain, NON_ALPHANUMERIC).to_string();
     for text in [
         plain.replace("%20", " ").replace('+', " "),
         format!("[mine]({plain})."),
@@ -73,8 +102,8 @@ fn links_survive_mail_and_scanners() {
         format!("https://scan.example/v2/url?u={}&d=Dw", encoded.replace('%', "-")),
         format!("https://scan.example/v3/__{}__;Iw!!", plain.replace(['#', '%'], "*")),
     ] {
-        assert_eq!(read(&text).table.rows[0].links, [plain.as_str()], "{text}");
-        assert_eq!(read(&text).pending().expect("it is intact").student, "zoë ~& 李");
+        assert_eq!(read(&text).table.rows[0].links, [plain], "{text}");
+        assert_eq!((results(&read(&text)).as_str(), read(&text).entries[0].student.as_str()), ("pending", "zoë ~& 李"));
     }
 }
 
@@ -90,7 +119,7 @@ fn only_a_replay_can_fail_a_solution() {
     let (edited, long) = (good.replacen("=007", "=008", 1), good.clone() + &"A".repeat(20_000));
     let mut book = read(&[future, edited, long, link(""), link("a"), link("b"), good].join("\n"));
     for verdict in [None, Some(Err(Rejection::UnknownExercise)), Some(Err(Rejection::NoViolation))] {
-        book.record(verdict.as_ref());
+        book.record(&grade_of(verdict.as_ref()));
     }
     assert_eq!(results(&book), "other build, foreign, oversized, foreign, not graded, unknown exercise, failed");
 }
@@ -110,7 +139,7 @@ fn exported_text_stays_text() {
 fn repeats_and_copies_are_marked_but_not_their_original() {
     let (sentence, without_bug, from, at, moments, trace) = Default::default();
     let pass = Ok(Evidence { sentence, without_bug, from, at, moments, trace });
-    let own = read("$").pending().cloned().expect("it is intact");
+    let Some(Work::Exercise(own)) = read("$").pending().cloned() else { panic!("it is intact") };
     let other_exercise = Submission { exercise: "no-fsync".into(), ..own.clone() }.link();
     let other_solution = Submission { hash: 1, ..own }.link();
     for (rows, notes) in [
@@ -121,7 +150,7 @@ fn repeats_and_copies_are_marked_but_not_their_original() {
     ] {
         let mut book = read(&format!("Student ID,Link\n{rows}"));
         while book.pending().is_some() {
-            book.record(Some(&pass));
+            book.record(&grade_of(Some(&pass)));
         }
         assert_eq!(Vec::from_iter(book.entries.iter().map(|entry| entry.notes.join(" "))).join("/"), notes);
     }
@@ -134,5 +163,52 @@ fn cells_that_a_spreadsheet_would_convert_stay_text() {
         [("TRUE", true), ("MAR01", true), ("1-sept", true), ("1 1/2", true), ("May", false), ("mark7", false)]
     {
         assert_eq!(table.csv_line([cell].into_iter()).starts_with("\"'"), is_escaped, "{cell}");
+    }
+}
+
+#[test]
+fn the_gradebook_has_one_row_per_student_with_the_best_results() {
+    let [wrong, right, copied] =
+        [("007", "wrong"), ("007", "right"), ("8", " right")].map(|(id, code)| lab_link(id, code));
+    let cut = &lab_link("9", "right")[..60];
+    let book =
+        graded(&format!("Name;ID;Link\n=Ada;007;{wrong} $\nBob;8;{copied} $\nAda;007;{right}\nCy;9;{cut}\nDi;;\nEd;;"));
+    let expected = [
+        "Name,ID,Graded ID,early-ack,counter,Total",
+        "'=Ada,007,007,1,1,2",
+        "Bob,8,8,0,1,1",
+        "Cy,9,9,0,,0",
+        "Di,,,0,0,0",
+        "Ed,,,0,0,0",
+    ];
+    assert_eq!(lines(&Points::new(&book, &BTreeSet::new()).to_csv()), expected);
+    assert_eq!(lines(&Points::new(&book, &["early-ack".into()].into()).to_csv())[1], "'=Ada,007,007,1,1");
+    assert!(book.to_csv().contains("Same code as no. 2.") && book.to_csv().contains("Same code as no. 3."));
+    let without_ids = graded(&format!("{right} {copied}\n$"));
+    assert_eq!(lines(&Points::new(&without_ids, &BTreeSet::new()).to_csv())[1..], ["007,1,1,2", "8,0,1,1"]);
+}
+
+#[test]
+fn moodles_worksheet_comes_back_with_its_columns_and_grades() {
+    let header = "Identifier,ID number,Grade,Maximum Grade,Online text,Last modified (grade),Feedback comments";
+    let rows = format!("Participant 1,007,,10.00,$ {},-,\nParticipant 2,8,,10.00,,-,", lab_link("007", "wrong"));
+    let expected = [
+        "Identifier,ID number,Maximum Grade,Last modified (grade),Grade,Feedback comments,Graded ID,early-ack,counter,Total",
+        "Participant 1,007,10.00,-,5.00,,007,1,0,1",
+        "Participant 2,8,10.00,-,0.00,,8,0,0,0",
+    ];
+    assert_eq!(lines(&Points::new(&graded(&format!("{header}\n{rows}")), &BTreeSet::new()).to_csv()), expected);
+}
+
+#[test]
+fn only_a_report_of_canvas_gives_its_user_ids() {
+    for (text, expected) in [
+        ("name,id,sis_id,section,1: Link\nAda,4711,007,A,$", "Ada,4711,007,,A,1"),
+        ("Name,ID,Link\nAda,007,$", "Ada,,007,,,1"),
+        ("$", "007,,007,,,1"),
+    ] {
+        let header = "Student,ID,SIS User ID,SIS Login ID,Section,early-ack";
+        let csv = Points::new(&graded(text), &BTreeSet::new()).to_canvas_csv();
+        assert_eq!(lines(&csv), [header, "Points Possible,,,,,1", expected], "{text}");
     }
 }

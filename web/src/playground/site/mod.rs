@@ -19,15 +19,15 @@ use super::demo::page::DemoPage;
 use super::demo::source;
 use super::demo::url::{DemoLink, is_handout};
 use super::exercise::ExercisePage;
-use super::grade::page::GradePage;
 use super::own_file::Kind;
 use crate::platform::browser::{address, follow_fragment, is_embedded, read};
 
-/// The page that an address leads to. `boot.js` has the same rule for the start page.
+/// The page that an address leads to. `boot.js` has the same rules for the start page and for coursework.
 #[derive(Clone, Debug, PartialEq, Eq)]
 enum Route {
     Start,
-    Grade,
+    /// A lab or the grading page, which another binary shows.
+    Coursework,
     Demo(DemoLink),
     Handout(String),
     Exercise,
@@ -42,7 +42,7 @@ impl Route {
             Some(link) => Self::Demo(redirect(&link)),
             None if fragment.starts_with("#exercise=") => Self::Exercise,
             None if !is_embedded && ["", "#demos"].contains(&fragment) => Self::Start,
-            None if fragment == "#grade" => Self::Grade,
+            None if fragment == "#grade" || fragment.starts_with("#lab=") => Self::Coursework,
             None => Self::Sandbox,
         }
     }
@@ -65,8 +65,6 @@ pub struct Site {
     files: u32,
     /// The text of another kind of file that was dropped outside the sandbox.
     dropped: Option<AttrValue>,
-    /// The title of the document outside demos.
-    title: String,
     _listeners: [EventListener; 3],
 }
 
@@ -82,15 +80,20 @@ impl Component for Site {
         let link = context.link().clone();
         let dropped = EventListener::new_with_options(&window(), "drop", options, move |event| {
             let files = event.dyn_ref::<DragEvent>().and_then(DragEvent::data_transfer).and_then(|data| data.files());
-            let page_opens_files = matches!(current_route(), Route::Sandbox | Route::Grade);
+            let page_opens_files = matches!(current_route(), Route::Sandbox | Route::Coursework);
             if let Some(file) = files.and_then(|files| files.get(0)).filter(|_| !page_opens_files) {
                 event.prevent_default();
                 let link = link.clone();
                 read(&file, move |text| link.send_message(Msg::File(text.unwrap_or_default())));
             }
         });
-        let (route, title) = (current_route(), document().title());
-        Self { route, navigations: 0, files: 0, dropped: None, title, _listeners: [navigated, dragged, dropped] }
+        Self {
+            route: current_route(),
+            navigations: 0,
+            files: 0,
+            dropped: None,
+            _listeners: [navigated, dragged, dropped],
+        }
     }
 
     fn update(&mut self, _: &Context<Self>, msg: Msg) -> bool {
@@ -110,8 +113,8 @@ impl Component for Site {
         }
         self.route = current_route();
         self.navigations += 1;
-        if !matches!(self.route, Route::Demo(_)) {
-            document().set_title(&self.title);
+        if !matches!(self.route, Route::Demo(_) | Route::Coursework) {
+            document().set_title("Quorate");
         }
         true
     }
@@ -124,7 +127,7 @@ impl Component for Site {
                 <DemoPage key={format!("{} {}", link.source, self.files)} link={link.clone()} navigations={self.navigations} />
             },
             Route::Exercise => html! { <ExercisePage key={self.navigations} /> },
-            Route::Grade => html! { <GradePage /> },
+            Route::Coursework => Html::default(),
             Route::Sandbox => {
                 html! { <App on_demo={context.link().callback(Msg::File)} file={self.dropped.clone()} /> }
             }
@@ -149,6 +152,7 @@ mod tests {
             ("#sandbox", false, Route::Sandbox),
             ("#lesson=old-news", false, Route::Sandbox),
             ("#exercise=early-ack&student=1&solution=", true, Route::Exercise),
+            ("#lab=counter", false, Route::Coursework),
             ("#seed=42&at=100", false, Route::Sandbox),
             ("#3AQEAAA", false, Route::Sandbox),
             ("#demo=raft", true, Route::Demo(DemoLink::to("raft-elections"))),

@@ -69,7 +69,7 @@ impl App {
 /// Serves the playground. Any page may frame it: it connects to no node, so clickjacking has no effect.
 pub(crate) async fn document(State(app): State<Arc<App>>, headers: HeaderMap) -> Response {
     let mut response = respond(app.build.page.document(), &headers).await;
-    let policy = page::CONTENT_SECURITY_POLICY.replace("frame-ancestors 'none'", "frame-ancestors *");
+    let policy = page::CONTENT_SECURITY_POLICY.replace("frame-ancestors 'none'", "frame-ancestors *; frame-src 'self'");
     response.headers_mut().insert(CONTENT_SECURITY_POLICY, policy.parse().expect("a policy is ASCII"));
     response
 }
@@ -80,7 +80,12 @@ pub(crate) async fn file(page: Page, method: &Method, path: &str, headers: &Head
     if path == "/playground/" {
         return Some(Redirect::permanent("../playground").into_response());
     }
-    Some(serve_asset(page.file(path.strip_prefix('/')?)?, method, path, headers).await)
+    let name = path.strip_prefix('/')?;
+    let mut response = serve_asset(page.file(name)?, method, path, headers).await;
+    if name == page::LAB_SANDBOX {
+        response.headers_mut().insert(CONTENT_SECURITY_POLICY, HeaderValue::from_static(page::LAB_SANDBOX_POLICY));
+    }
+    Some(response)
 }
 
 async fn serve_asset(asset: Asset, method: &Method, path: &str, headers: &HeaderMap) -> Response {

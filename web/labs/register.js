@@ -1,0 +1,28 @@
+// Runs at each start of each node, also after a crash.
+export default function (node) {
+  const primary = node.ids[0];
+  const values = {};
+
+  function apply({ type, key, value }) {
+    if (type === "read") {
+      return { type: "read_ok", value: values[key] ?? null };
+    }
+    values[key] = value;
+    node.show(values);
+    return { type: "write_ok" };
+  }
+
+  node.on("apply", (request) => {
+    node.reply(request, apply(request.body.command));
+  });
+
+  async function forward(request) {
+    const body = { type: "apply", command: request.body };
+    // An rpc rejects at its timeout. The client then gets no response.
+    const response = await node.rpc(primary, body, 500).catch(() => null);
+    if (response) node.reply(request, response.body);
+  }
+
+  node.on("read", forward);
+  node.on("write", forward);
+}
