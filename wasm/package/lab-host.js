@@ -19,6 +19,7 @@ const FILE = "student.js";
 const LINES_BEFORE = 2;
 /** Through these, nodes could share state, or see real time. */
 const ABSENT = ["globalThis", "self", "window", "global", "process", "fetch", "crypto", "performance", "setImmediate"];
+const DEFAULT_EXPORT = /^(\s*)export +default\b(\s*)(?:((?:async +)?function\b) *([\p{L}\d_$]*))?/mu;
 /** The sandbox removes the global. */
 const Compiler = Function;
 /** More than the engine keeps. */
@@ -152,11 +153,17 @@ export function inBrowser() {
  */
 function compile(source) {
   // No line is added or removed before the end, so that errors keep their line numbers.
-  const body = source.replace(/^(\s*)export\s+default\b/m, "$1const default_export =");
+  let name = "default_export";
+  const body = source.replace(DEFAULT_EXPORT, (_, indentation, gap, keyword, own) => {
+    if (!keyword) return `${indentation}const ${name} =${gap}`;
+    // As an expression, the function would be called by a next line that starts with a bracket.
+    name = own || name;
+    return `${indentation}${gap}${keyword} ${name}`;
+  });
   if (body === source) throw new Error("it needs a line that starts with `export default`");
   // All nodes would share an imported module.
   if (/\bimport\s*(\(|\/[/*]|<!--|-->)|^import\b/m.test(source)) throw new Error("it cannot import modules");
-  const text = `"use strict"; ${body}\n;return default_export;\n//# sourceURL=${FILE}`;
+  const text = `"use strict"; ${body}\n;return ${name};\n//# sourceURL=${FILE}`;
   return /** @type {Program} */ (new Compiler(...SIMULATED, ...ABSENT, text));
 }
 
@@ -174,7 +181,10 @@ function lineOf(error) {
  * @param {unknown} value
  */
 function textOf(value) {
-  const listed = (/** @type {string} */ _, /** @type {unknown} */ it) => (it instanceof Set || it instanceof Map ? [...it] : it);
+  const listed = (/** @type {string} */ _, /** @type {unknown} */ it) => {
+    if (it instanceof Set || it instanceof Map) return [...it];
+    return Number.isNaN(it) ? "NaN" : it;
+  };
   const isData = typeof value === "object" && !(value instanceof Error);
   return (isData ? JSON.stringify(value, listed) : String(value)).slice(0, TEXT_CHARS_MAX).toWellFormed();
 }
@@ -283,7 +293,7 @@ class Process {
    */
   #send(dest, body) {
     if (typeof body?.type !== "string") throw new TypeError("the body of a message needs a type");
-    const json = JSON.stringify(body, withoutCollections);
+    const json = JSON.stringify(body, rejectingLosses);
     if (this.#ids.includes(dest) || body.in_reply_to === undefined) return void this.#call({ send: { dest: textOf(dest), body: json } });
     // The engine only passes a context on.
     const context = JSON.stringify(body.context ?? null);
@@ -340,7 +350,7 @@ class Process {
       random: () => this.#call("random") / 2 ** 32,
       disk: {
         get: (/** @type {string} */ name) => (this.#values.has(name) ? JSON.parse(this.#values.get(name) ?? "null") : undefined),
-        set: (/** @type {string} */ name, /** @type {unknown} */ value) => void this.#values.set(name, JSON.stringify(value, withoutCollections)),
+        set: (/** @type {string} */ name, /** @type {unknown} */ value) => void this.#values.set(name, JSON.stringify(value, rejectingLosses)),
         sync: this.#sync.bind(this),
       },
       show: (/** @type {unknown[]} */ ...parts) => void this.#call({ show: line(parts) }),
@@ -350,11 +360,12 @@ class Process {
 }
 
 /**
- * JSON would turn these into `{}` without a word.
- * @param {string} _name
+ * JSON would turn these into `{}` and `null` without a word.
+ * @param {string} name
  * @param {unknown} value
  */
-function withoutCollections(_name, value) {
+function rejectingLosses(name, value) {
   if (value instanceof Set || value instanceof Map) throw new TypeError("JSON has no Set or Map: use an array or an object");
+  if (Number.isNaN(value)) throw new TypeError(`“${name}” is NaN, which JSON cannot hold`);
   return value;
 }

@@ -40,6 +40,8 @@ const WRONG = [
   ["siblings", "siblings-dots", "uses plain version vectors", "seen: context ?? {}", "seen: { ...context, [node.id]: issued - 1 }", /must stay until/],
   ["siblings", "siblings-dots", "reuses dots after a crash", 'node.disk.get("issued") ?? 0', "0", /must stay until|must converge/],
   ["register", "abd", "reads without write-back", 'await ask({ type: "store", key, stamp, value });', "", /linearizable/],
+  ["register", "abd", "does not wait for its write-back", 'await ask({ type: "store", key, stamp, value });', 'ask({ type: "store", key, stamp, value });', /linearizable/],
+  ["register", "abd", "orders writes by its clock", "stamp[0] + 1", "node.now()", /linearizable/],
   ["register", "abd", "reads its own replica", "{ stamp, value } = await newest(key)", "{ stamp, value } = held(key)", /linearizable/],
   ["register", "abd", "stores an older value", "if (isNewer({ stamp }, held(key)))", "", /linearizable/],
   ["register", "abd", "acknowledges before the sync", SYNC, NO_WAIT, /linearizable/],
@@ -97,15 +99,16 @@ test("a failure is minimised, has the node's log lines, and is the same each tim
 test("a mistake in the program has a verdict that names it", async () => {
   const main = (body) => `// A comment.\r\nexport default function (node) {\n  ${body}\n}`;
   for (const [code, reason] of [
-    [main("node.on('broadcast', async () => missing);"), /threw ReferenceError: missing is not defined in line 3\./],
-    [main("node.on('broadcast', () => node.rpc('B', { type: 'ask' }, 9)); node.on('ask', () => {});"), /no response from B to “ask” within 9 ms in line 3/],
-    [main("node.on('broadcast', (request) => node.reply(request, { type: 'ok' }));"), /malformed response: unknown variant `ok`/],
-    [main("node.on('broadcast', (request) => node.reply(request, { type: 'add_ok' }));"), /must respond to .* with broadcast_ok/],
+    [main("node.on('broadcast', async () => missing);"), /threw ReferenceError: missing is not defined \(line 3\)\./],
+    [main("node.on('broadcast', () => node.rpc('B', { type: 'ask' }, 9)); node.on('ask', () => {});"), /no response from B to “ask” within 9 ms \(line 3\)/],
+    [main("node.on('broadcast', (request) => node.reply(request, { type: 'ok' }));"), /malformed response, ok: unknown variant `ok`/],
+    [main("node.on('broadcast', (request) => node.reply(request, { type: 'add_ok' }));"), /must respond to .* with broadcast_ok, but sent add_ok/],
     [main("node.on('broadcast', () => {}); node.on('read', () => {});"), /must serve a request within 1 s/],
     [main("node.on('x', () => node.ids.forEach((id) => node.send(id, { type: 'x' }))); node.send('B', { type: 'x' });"), /exceeded the limit/],
-    [main("node.disk.set('seen', new Set());"), /JSON has no Set or Map.* in line 3/],
+    [main("node.disk.set('seen', new Set());"), /JSON has no Set or Map.* \(line 3\)/],
+    [main("node.send('B', { type: 'x', sum: 1 + undefined });"), /“sum” is NaN/],
     [main("node.send('Z', { type: 'x' });"), /“Z”, which is no node/],
-    [main("globalThis.shared = 1;"), /TypeError.* in line 3/],
+    [main("globalThis.shared = 1;"), /TypeError.* \(line 3\)/],
     [main(""), /no handler for “broadcast”/],
     [main("if ("), /SyntaxError/],
     ["function main() {}", /export default/],
@@ -113,6 +116,23 @@ test("a mistake in the program has a verdict that names it", async () => {
     const { failure } = await runLab("broadcast", `\ufeff${code}`);
     assert.match(failure.reason, reason, code);
   }
+});
+
+test("the default export may have any usual form", async () => {
+  const [head, body] = source("broadcast-gossip").split("export default function (node) {");
+  for (const code of [
+    `export default function (node) {${body}[1].forEach(String);`,
+    `main.title = "x";\nexport default async function main(node) {${body}`,
+    `export default (node) => {${body};`,
+    `function main(node) {${body}export default main;`,
+  ]) {
+    assert.equal((await runLab("broadcast", head + code, { seeds: 0 })).failure, null, code);
+  }
+});
+
+test("a read that is wrong only together with another names both", async () => {
+  const { failure } = await runLab("register", source("abd").replace("node.random()", "0"), { seeds: 0 });
+  assert.match(failure.reason, /read of x at .* returned \d after .*read of x at .* returned \d/);
 });
 
 test("nodes share no variable of the module", async () => {

@@ -52,7 +52,7 @@ test("a failure is that of Node.js, can be stepped through, and passes after an 
     assert.equal(await verdict(page, STARTER), `Failed with seed ${failure.seed}. ${failure.reason}`);
     assert.deepEqual(await page.locator("[data-stage]").evaluateAll((all) => all.map((it) => it.dataset.stage)), ["passed", "failed", "idle", "idle"]);
     assert.match(await page.locator(".lab-steps p").textContent(), /broadcast of \d+ at \w .* begins/);
-    await page.locator(".lab-events li", { hasText: /lost: gossip message: \d/ }).first().click();
+    await page.locator(".lab-events li", { hasText: /lost: gossip \{message: \d/ }).first().click();
     await page.locator(".lab-steps p", { hasText: "lost" }).waitFor();
     await page.keyboard.press("End");
     await page.locator(".lab-steps p", { hasText: "returns" }).waitFor();
@@ -137,7 +137,7 @@ test("the code reaches no network, storage or document, and its nodes share no o
   const attempts = `[${escapes.map((escape) => `() => ${escape}`)}].filter((attempt) => { try { attempt(); return true; } catch { return false; } })`;
   try {
     await visit(files.address + LAB, async (page, problems) => {
-      assert.match(await verdict(page, main(`const error = new Error(); error.name = "Open"; error.message = \`[\${${attempts}}]\`; throw error;`)), /threw Open: \[\] in line/);
+      assert.match(await verdict(page, main(`const error = new Error(); error.name = "Open"; error.message = \`[\${${attempts}}]\`; throw error;`)), /threw Open: \[\] \(line/);
       assert.match(await verdict(page, main(`import /**/ ("${files.address}icon.svg");`)), /cannot import/);
 
       // The frame is a second wall, for code that gets hold of the global object.
@@ -227,6 +227,7 @@ test("links are graded with the teacher's seeds, and summed up for each student"
     assert.deepEqual(lines, ["Name,ID,Graded ID,broadcast,Total", "Eve,9,9,0,0", "'=Ada,007,007,1,1", "Bob,8,8,0,0"]);
 
     await page.goto(replay);
-    assert.equal(await verdict(page, STARTER), `Failed with seed ${failure.seed}. ${failure.reason}`);
+    await page.locator('.lab main[data-state="failed"]').waitFor();
+    assert.equal(await page.locator(".lab-verdict").textContent(), `Failed with seed ${failure.seed}. ${failure.reason}`);
   });
 });

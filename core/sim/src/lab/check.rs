@@ -154,8 +154,12 @@ fn call_of(operation: &Operation, known_at: Time) -> Option<Call<i64>> {
     Some(Call { start: operation.start.0, end: end.map(|end| end.0), effect })
 }
 
+fn holds(history: &[&Operation], known_at: Time) -> bool {
+    is_linearizable(&Vec::from_iter(history.iter().filter_map(|operation| call_of(operation, known_at))))
+}
+
 fn linearizable(history: &[&Operation]) -> Result<(), Failure> {
-    let holds_at = |at| is_linearizable(&Vec::from_iter(history.iter().filter_map(|operation| call_of(operation, at))));
+    let holds_at = |at| holds(history, at);
     if holds_at(Time(u64::MAX)) {
         return Ok(());
     }
@@ -164,8 +168,23 @@ fn linearizable(history: &[&Operation]) -> Result<(), Failure> {
     let culprit = served[served.partition_point(|operation| operation.end().is_some_and(holds_at))];
     let value_of = |operation: &Operation| operation.written().or_else(|| operation.returned()?.first().copied());
     let conflicts = |earlier: &&&&Operation| {
-        earlier.is_acknowledged() && earlier.end() < Some(culprit.start) && value_of(earlier) != value_of(culprit)
+        let is_write = earlier.is_acknowledged() && earlier.written().is_some();
+        is_write && earlier.end() < Some(culprit.start) && value_of(earlier) != value_of(culprit)
     };
-    let before = served.iter().rfind(conflicts).map(|earlier| format!(" after {}", shown(earlier))).unwrap_or_default();
-    Err((Broken::Linearizability, format!("The register must be linearizable, but {}{before}.", shown(culprit))))
+    let mut evidence: Vec<&Operation> = served.iter().rfind(conflicts).into_iter().map(|it| **it).collect();
+    // Other reads may have fixed the order of concurrent writes. Keep those without which the history would be valid.
+    let mut needed = history.to_vec();
+    let known_at = culprit.end().unwrap_or_default();
+    for read in history.iter().filter(|read| read.written().is_none() && !core::ptr::eq(**read, *culprit)) {
+        let others = Vec::from_iter(needed.iter().copied().filter(|other| !core::ptr::eq(*other, *read)));
+        if holds(&others, known_at) {
+            evidence.push(read);
+        } else {
+            needed = others;
+        }
+    }
+    evidence.sort_by_key(|operation| (operation.end(), operation.start));
+    let before = Vec::from_iter(evidence.into_iter().map(shown)).join(", and ");
+    let after = if before.is_empty() { "" } else { " after " };
+    Err((Broken::Linearizability, format!("The register must be linearizable, but {}{after}{before}.", shown(culprit))))
 }

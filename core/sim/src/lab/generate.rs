@@ -147,9 +147,9 @@ type Aim = (fn(&mut Plan, u8), u8);
 /// Returns the schedules that a stage runs whatever its seeds.
 pub(super) fn fixed(lab: Lab, stage: Stage) -> Vec<Schedule> {
     let aims: &[Aim] = match stage {
-        Stage::NoFaults => &[(concurrent_writes, 1)],
-        Stage::UnreliableNetwork => &[],
-        Stage::Partitions => &[(writes_on_both_sides, 3), (a_read_overtakes_a_write, 4)],
+        Stage::NoFaults => &[(concurrent_writes, 2)],
+        Stage::UnreliableNetwork => &[(a_fast_clock, 2)],
+        Stage::Partitions => &[(writes_on_both_sides, 3), (a_read_overtakes_a_write, 4), (a_write_back_is_lost, 4)],
         Stage::Crashes => {
             &[(a_long_outage, 3), (an_early_power_failure, 8), (a_lone_node_restarts, 4), (a_forgetful_voter, 6)]
         }
@@ -162,13 +162,21 @@ pub(super) fn fixed(lab: Lab, stage: Stage) -> Vec<Schedule> {
     aims.iter().flat_map(|(aim, variants)| (0..*variants).map(|variant| schedule(*aim, variant))).collect()
 }
 
-fn concurrent_writes(plan: &mut Plan, _: u8) {
-    for node in [A, A, B, C] {
-        plan.write(plan.begin, node);
+fn concurrent_writes(plan: &mut Plan, variant: u8) {
+    for (client, node) in (0..).zip([A, B, if variant == 0 { C } else { A }]) {
+        let put = plan.put("x", false);
+        plan.request(plan.begin, client, node, put);
     }
     for node in [A, B, C] {
         plan.read(plan.begin + 400, node);
     }
+}
+
+/// Clocks do not order writes.
+fn a_fast_clock(plan: &mut Plan, fast: u8) {
+    plan.act(0, Action::Clock { node: node_name(fast), jump_ms: 1_000, drift_ppm: 0 });
+    plan.write(plan.begin, fast);
+    plan.write(plan.begin + 400, C);
 }
 
 /// The majority must serve, and a deposed leader must not.
@@ -192,6 +200,19 @@ fn a_read_overtakes_a_write(plan: &mut Plan, variant: u8) {
     plan.write(begin, A);
     plan.read(fast_from, A);
     plan.isolate(fast_from + 30, A);
+    plan.read(fast_from + 40, B);
+}
+
+/// The same, but the first reader is cut off between asking and storing.
+fn a_write_back_is_lost(plan: &mut Plan, variant: u8) {
+    let (begin, fast_from) = (plan.begin, plan.begin + 520 + 25 * u64::from(variant));
+    for peer in [B, C] {
+        plan.link(begin, (A, peer), false, 400);
+        plan.link(fast_from, (A, peer), false, 0);
+        plan.link(fast_from + 8, (A, peer), true, 0);
+    }
+    plan.write(begin, A);
+    plan.read(fast_from, A);
     plan.read(fast_from + 40, B);
 }
 

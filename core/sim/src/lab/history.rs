@@ -121,10 +121,10 @@ impl Request {
             (Self::Broadcast { .. }, _) => (matches!(response, Response::BroadcastOk {}), "broadcast_ok"),
             (Self::Add { .. }, _) => (matches!(response, Response::AddOk {}), "add_ok"),
             (Self::Read { .. }, Lab::Broadcast) => {
-                (matches!(response, Response::ReadOk { messages: Some(_), .. }), "read_ok with messages")
+                (matches!(response, Response::ReadOk { messages: Some(_), .. }), "read_ok {messages: [INTEGER]}")
             }
             (Self::Read { .. }, Lab::Counter) => {
-                (matches!(response, Response::ReadOk { value: Some(_), .. }), "read_ok with a value")
+                (matches!(response, Response::ReadOk { value: Some(_), .. }), "read_ok {value: INTEGER}")
             }
             (Self::Read { .. }, _) => (matches!(response, Response::ReadOk { .. }), "read_ok"),
             (Self::Get { .. }, _) => (matches!(response, Response::GetOk { .. }), "get_ok"),

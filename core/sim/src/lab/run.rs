@@ -11,6 +11,7 @@ use quorate_core::id::NodeId;
 use quorate_core::rng::Rng;
 use quorate_core::time::Time;
 use serde::Serialize;
+use serde_json::Value;
 use xxhash_rust::xxh64::xxh64;
 
 use super::availability::{Standing, Standings};
@@ -48,6 +49,9 @@ pub(super) enum Input {
         /// The index of its sender, and the length of the trace when it was sent.
         #[serde(skip)]
         origin: (usize, usize),
+        /// True for the later of two copies.
+        #[serde(skip)]
+        is_duplicate: bool,
     },
     /// A client's request.
     Request { src: String, msg_id: usize, body: Request },
@@ -73,6 +77,8 @@ struct Node {
     /// The number of its process, while it runs.
     process: Option<u32>,
     starts: u32,
+    /// How far its clock is ahead, in milliseconds.
+    skew_ms: u64,
     /// The end of its latest sync. Syncs end in order.
     synced_at: Time,
     /// The time of its latest draw for a message or a sync, and the number of draws at that time.
@@ -108,7 +114,7 @@ impl Run {
         let seed = schedule.setting.seed;
         let node = |id: NodeId| {
             let own = Rng::labelled(seed, &format!("code of {id}"));
-            Node { id, process: None, starts: 0, synced_at: Time::ZERO, draws: (Time::ZERO, 0), own }
+            Node { id, process: None, starts: 0, skew_ms: 0, synced_at: Time::ZERO, draws: (Time::ZERO, 0), own }
         };
         let mut run = Self {
             lab,
@@ -143,6 +149,13 @@ impl Run {
             run.note_network(format!("the network {fault} {} % of the messages", rate / 10_000));
         }
         for step in &schedule.steps {
+            // A clock is ahead from the start, and never jumps.
+            if let Action::Clock { node, jump_ms, .. } = &step.action
+                && let Some(index) = run.index_of(node.as_str())
+            {
+                run.nodes[index].skew_ms = jump_ms.unsigned_abs();
+                run.note_network(format!("{node}’s clock is {jump_ms} ms ahead"));
+            }
             run.put(step.at, Item::Act(step.action.clone()));
         }
         run.put(schedule.steps.last().map_or(Time::ZERO, |step| step.at) + AFTERMATH, Item::EndOfFaults);
@@ -158,7 +171,7 @@ impl Run {
         self.failure.is_some()
     }
 
-    /// Advances to the next input, and returns it after the index of its node and the time in milliseconds. Returns
+    /// Advances to the next input, and returns it after the index of its node and its clock in milliseconds. Returns
     /// `None` at the end of the run.
     pub(super) fn next_input(&mut self) -> Option<(usize, u64, Input)> {
         while self.failure.is_none() {
@@ -173,11 +186,12 @@ impl Run {
                 }
             };
             self.current = node;
-            self.note_message(node, &input, Fate::Delivered);
+            let is_duplicate = matches!(input, Input::Message { is_duplicate: true, .. });
+            self.note_message(node, &input, if is_duplicate { Fate::Duplicate } else { Fate::Delivered });
             if matches!(input, Input::Synced { .. }) {
                 self.note(node, EventKind::Synced, |id| format!("{id}’s sync ends"));
             }
-            return Some((node, at.as_ms(), input));
+            return Some((node, at.as_ms() + self.nodes[node].skew_ms, input));
         }
         None
     }
@@ -201,31 +215,35 @@ impl Run {
             return self.flood("sent too much: a message may have 256 KiB, and all those of a run 64 MiB");
         }
         let origin = (self.current, self.trace.as_ref().map_or(0, |trace| trace.events.len()));
-        let message = Input::Message { src: self.nodes[self.current].id.clone(), body: body.into(), origin };
+        let (src, body) = (self.nodes[self.current].id.clone(), Rc::<str>::from(body));
+        let copy = |is_duplicate| Input::Message { src: src.clone(), body: Rc::clone(&body), origin, is_duplicate };
         if to == self.current {
-            return self.put_local(self.now, message);
+            return self.put_local(self.now, copy(false));
         }
         let rng = self.draw(self.current);
         self.network.reseed(self.current, rng);
         let outcome = self.network.send(self.now, self.current, to);
         if outcome.lost.is_some() {
             let fate = if self.network.is_cut(self.current, to) { Fate::Cut } else { Fate::Lost };
-            return self.note_message(to, &message, fate);
+            return self.note_message(to, &copy(false), fate);
         }
-        for at in [outcome.due_at].into_iter().chain(outcome.again_at) {
+        let mut arrivals: Vec<_> = [outcome.due_at].into_iter().chain(outcome.again_at).collect();
+        arrivals.sort_unstable();
+        for (number, at) in arrivals.into_iter().enumerate() {
             // The limit of a run bounds its messages, so no link is ever full.
             self.network.arrived(self.current, to, 0);
-            self.put(at, Item::Arrival(to, message.clone()));
+            self.put(at, Item::Arrival(to, copy(number > 0)));
         }
     }
 
     /// Responds to a client's request. Only the first response counts.
-    pub(super) fn respond(&mut self, msg_id: usize, response: Response) {
+    pub(super) fn respond(&mut self, msg_id: usize, response: Response, sent: &Value) {
         let Some(operation) = self.history.get_mut(msg_id).filter(|operation| operation.outcome.is_none()) else {
             return;
         };
         if let Some(expected) = operation.request.expects_instead(self.lab, &response) {
-            let reason = format!("must respond to {operation} with {expected}");
+            let reason =
+                format!("must respond to {operation} with {expected}, but sent {}", describe_message(sent.clone()));
             return self.fail(&reason, None);
         }
         let text = format!("{operation} returns {response}");
@@ -350,7 +368,9 @@ impl Run {
 
     fn note_message(&mut self, to: usize, input: &Input, fate: Fate) {
         if let Input::Message { body, origin: (from, sent), .. } = input {
-            self.note(to, EventKind::Message { from: *from, sent: *sent, fate }, |_| describe_message(body));
+            self.note(to, EventKind::Message { from: *from, sent: *sent, fate }, |_| {
+                describe_message(serde_json::from_str(body).unwrap_or_default())
+            });
         }
     }
 
@@ -394,7 +414,10 @@ impl Run {
             }
             Item::EndOfFaults => {
                 self.network.stop_message_faults();
-                self.note_network("all faults end".into());
+                let is_fault = |event: &Event| matches!(event.kind, EventKind::Crash | EventKind::Network(_));
+                if self.trace.as_ref().is_some_and(|trace| trace.events.iter().any(is_fault)) {
+                    self.note_network("all faults end".into());
+                }
                 (0..self.nodes.len()).for_each(|node| self.start(node));
                 self.note_standings();
                 self.put(self.now + SETTLING, Item::FinalReads);
@@ -448,6 +471,11 @@ impl Run {
                         self.network.set_link(self.now, from, to, Link { cut: true, ..Link::default() });
                     }
                 }
+                let names = |is_listed: bool| {
+                    let nodes = self.nodes.iter().zip(&sides).filter(|(_, side)| side.is_some() == is_listed);
+                    Vec::from_iter(nodes.map(|(node, _)| node.id.as_str())).join(", ")
+                };
+                return self.note_network(format!("a partition separates {} from {}", names(true), names(false)));
             }
             _ => return,
         }
@@ -478,5 +506,5 @@ impl Run {
 
 fn describe_mistake(what: &str, line: Option<u32>) -> String {
     let what = what[..what.floor_char_boundary(MISTAKE_BYTES_MAX)].trim_end_matches('.');
-    line.map_or_else(|| what.into(), |line| format!("{what} in line {line}"))
+    line.map_or_else(|| what.into(), |line| format!("{what} (line {line})"))
 }

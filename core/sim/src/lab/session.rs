@@ -13,7 +13,7 @@ use serde_json::{Value, json};
 use super::grader::{Grader, Job, Progress, Report};
 use super::history::Response;
 use super::run::Run;
-use super::trace::EventKind;
+use super::trace::{EventKind, describe_message};
 
 /// All but `Next` speak for the node of the latest input.
 #[derive(Deserialize)]
@@ -112,9 +112,11 @@ fn apply(run: &mut Run, call: Call) -> Value {
     match call {
         Call::Next => {}
         Call::Send { dest, body } => run.send(&dest, &body),
-        Call::Respond { msg_id, body } => match Response::deserialize(body) {
-            Ok(response) => run.respond(msg_id, response),
-            Err(error) => run.fail(&format!("sent a client a malformed response: {error}"), None),
+        Call::Respond { msg_id, body } => match Response::deserialize(&body) {
+            Ok(response) => run.respond(msg_id, response, &body),
+            Err(error) => {
+                run.fail(&format!("sent a client a malformed response, {}: {error}", describe_message(body)), None);
+            }
         },
         Call::Timer { number, ms } => {
             run.set_timer(number, Duration::try_from_secs_f64(ms.max(0.0) / 1_000.0).unwrap_or(Duration::MAX));

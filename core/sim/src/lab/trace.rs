@@ -1,12 +1,13 @@
 //! What happened in a lab's run, for the student to step through.
 
-use alloc::string::String;
+use alloc::format;
+use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 use core::fmt;
 
 use quorate_core::time::Time;
 use serde::{Deserialize, Serialize};
-use serde_json::{Map, Value};
+use serde_json::Value;
 
 /// Later events are left out.
 const EVENTS_MAX: usize = 10_000;
@@ -62,12 +63,22 @@ pub enum EventKind {
 pub enum Fate {
     /// Its handler runs.
     Delivered,
+    /// It runs again, for a copy.
+    Duplicate,
     /// The network drops it at random.
     Lost,
     /// Its link is cut.
     Cut,
     /// Its receiver is down.
     Down,
+}
+
+impl Fate {
+    /// Returns true if the receiver gets the message.
+    #[must_use]
+    pub const fn arrives(self) -> bool {
+        matches!(self, Self::Delivered | Self::Duplicate)
+    }
 }
 
 /// Displays a time as “2.091 s”.
@@ -106,12 +117,15 @@ impl Trace {
     }
 }
 
-/// Describes the JSON of a message, without the numbers that match a response to its request.
-pub(super) fn describe_message(json: &str) -> String {
-    let Ok(mut fields) = serde_json::from_str::<Map<String, Value>>(json) else { return json.into() };
+/// Describes a body, without the numbers that match a response to its request.
+pub(super) fn describe_message(body: Value) -> String {
+    let Value::Object(mut fields) = body else { return body.to_string() };
     fields.remove("msg_id");
     fields.remove("in_reply_to");
+    // The host adds it to every response for a client.
+    fields.retain(|name, value| name != "context" || value != "null");
     let kind = fields.remove("type").unwrap_or_default();
-    let fields: Vec<_> = fields.iter().map(|(name, value)| alloc::format!(" {name}: {value}")).collect();
-    alloc::format!("{}{}", kind.as_str().unwrap_or_default(), fields.join(","))
+    let kind = kind.as_str().unwrap_or_default();
+    let fields: Vec<_> = fields.iter().map(|(name, value)| format!("{name}: {value}")).collect();
+    if fields.is_empty() { kind.into() } else { format!("{kind} {{{}}}", fields.join(", ")) }
 }

@@ -2,7 +2,7 @@
 
 use gloo::timers::callback::Timeout;
 use gloo::utils::document;
-use quorate_sim::lab::Job;
+use quorate_sim::lab::{Counterexample, Job};
 use web_sys::{File, FileList, HtmlInputElement, HtmlSelectElement, HtmlTextAreaElement};
 use yew::prelude::*;
 
@@ -137,7 +137,10 @@ impl GradePage {
             }
             Update::Stuck(stage) => (false, format!("Stage “{}”: {STUCK}", stage.name())),
             Update::Judged(report) => match report.failure {
-                Some(failure) => (false, format!("Stage “{}”: {}", failure.stage.name(), failure.reason)),
+                Some(Counterexample { stage, seed, reason, .. }) => {
+                    let seed = seed.map(|seed| format!(", seed {seed}")).unwrap_or_default();
+                    (false, format!("Stage “{}”{seed}: {reason}", stage.name()))
+                }
                 None => (true, format!("Passed all {} runs.", report.runs)),
             },
         };

@@ -39,6 +39,11 @@ pub(super) struct Text {
 }
 
 impl Assignment {
+    /// Returns the ID of the next harder lab.
+    pub(super) fn next(&self) -> Option<&'static str> {
+        FILES.into_iter().map(|(id, ..)| id).skip_while(|id| *id != self.id).nth(1)
+    }
+
     pub(crate) fn find(id: &str) -> Option<Self> {
         let (id, lab, text, starter) = FILES.into_iter().find(|(other, ..)| *other == id)?;
         Some(Self { id, lab, starter, text: serde_json::from_str(text).expect("the built-in labs are valid") })

@@ -20,7 +20,10 @@ const MEMBERS: [(&str, &str); 12] = [
         "A promise of the response’s `{ src, dest, body }`. It rejects after `ms`, so catch that.",
     ),
     ("node.after(ms, f), node.every(ms, f)", "Timers. They return a function that cancels them."),
-    ("node.now(), node.random()", "Simulated milliseconds; a seeded number from 0 to below 1."),
+    (
+        "node.now(), node.random()",
+        "The node’s clock in milliseconds, which may be ahead of others; a seeded number from 0 to below 1.",
+    ),
     ("node.disk.get(name)", "A copy of what was last set, synced or not, or `undefined`."),
     (
         "node.disk.set(name, value)",
@@ -53,8 +56,8 @@ pub(super) fn task(text: &Text, tips: usize, on_tip: Callback<MouseEvent>) -> Ht
         <h2>{"What must hold"}</h2>
         <ul>for rule in &text.rules { <li>{marked(rule)}</li> }</ul>
         <p class="aside">
-            {"Four stages add faults: none; lost, duplicated and delayed messages; partitions; crashes, after which a node \
-              has only what it synced. A client sends each request once. Values are integers, and keys are strings."}
+            {"Four stages add faults: none; lost, duplicated and delayed messages, and skewed clocks; partitions; crashes, after which a node \
+              has only what it synced. A client sends each request once. All values are integers."}
         </p>
         <ol class="lab-tips" aria-live="polite" aria-label="Tips">for tip in &text.tips[..tips] { <li>{marked(tip)}</li> }</ol>
         if tips < text.tips.len() {

@@ -11,8 +11,6 @@ use crate::playground::progress::STUDENT_KEY;
 pub(super) struct Props {
     pub(super) lab: &'static str,
     pub(super) code: AttrValue,
-    /// True if this code has passed all stages.
-    pub(super) has_passed: bool,
 }
 
 #[component]
@@ -31,7 +29,6 @@ pub(super) fn HandIn(props: &Props) -> Html {
     let onclick = move |event| set_copied.set(if copy_previous(&event) { own.clone() } else { String::new() });
     html! {<>
         <p>{"The link contains your code as it is now. Your teacher runs it again, perhaps with other seeds, so try more of them first."}</p>
-        if !props.has_passed { <p class="aside">{"This code has not passed all stages here."}</p> }
         <div class="hand-in"><label>{"Student ID"}<input value={(*typed).clone()} {oninput} autocomplete="off" /></label></div>
         if link.len() >= LINK_BYTES_MAX {
             <p class="bad" role="alert">{format!("The link would have {} characters, and may have {LINK_BYTES_MAX}. Shorten the code.", link.len())}</p>

@@ -31,6 +31,7 @@ pub(super) struct Props {
 #[component]
 pub(super) fn LabPage(Props { fragment }: &Props) -> Html {
     let assignment = Assignment::find(&parameter(fragment, "lab"));
+    let next = assignment.as_ref().and_then(Assignment::next);
     let title =
         assignment.as_ref().map_or_else(|| "Lab".into(), |assignment| format!("Lab: {}", assignment.text.title));
     document().set_title(&format!("{title} · Quorate"));
@@ -43,7 +44,10 @@ pub(super) fn LabPage(Props { fragment }: &Props) -> Html {
         <div class="frame lab">
             <header class="site-header">
                 <a class="site-name" href="#" aria-label="Quorate: start page">{icon::logo()}<span>{"Quorate"}</span></a>
-                <nav aria-label="Site"><a href="#demos">{"Course"}</a><a href="./manual/docs/labs.html">{"Help"}</a></nav>
+                <nav aria-label="Site">
+                    <a href="#demos">{"Course"}</a><a href="./manual/docs/labs.html">{"Help"}</a>
+                    if let Some(id) = next { <a href={format!("#lab={id}")}>{"Next lab"}</a> }
+                </nav>
                 <h1>{title}</h1>
                 <button class="icon-button" onclick={|_| toggle_theme()} aria-label="Light or dark">{icon::button(Shortcut::Theme, false)}</button>
             </header>

@@ -92,7 +92,7 @@ impl Page {
         if let Some(report) = self.status.report() {
             self.case = report.replay.as_ref().map(|replay| replay.case.clone());
         }
-        if self.has_passed() && self.workspace.link.is_none() {
+        if self.status.state().0 == "passed" && !self.is_rerun && self.workspace.link.is_none() {
             progress::complete(Kind::Lab, context.props().assignment.id);
         }
     }
@@ -106,14 +106,6 @@ impl Page {
         check_size(&code)?;
         self.workspace.replace(&code);
         Ok(())
-    }
-
-    fn is_current(&self) -> bool {
-        self.tested == self.workspace.code
-    }
-
-    fn has_passed(&self) -> bool {
-        self.status.state().0 == "passed" && !self.is_rerun && self.is_current()
     }
 
     fn toolbar(&self, context: &Context<Self>) -> Html {
@@ -144,7 +136,7 @@ impl Page {
             Tab::Task => guide::task(&assignment.text, self.tips, link.callback(|_| Msg::Tip)),
             Tab::Reference => guide::reference(),
             Tab::HandIn => {
-                html! { <HandIn lab={assignment.id} code={self.workspace.code.clone()} has_passed={self.has_passed()} /> }
+                html! { <HandIn lab={assignment.id} code={self.workspace.code.clone()} /> }
             }
             Tab::Result => Html::default(),
         }
@@ -167,6 +159,10 @@ impl Component for Page {
     fn create(context: &Context<Self>) -> Self {
         let Props { assignment, fragment } = context.props();
         let link = context.link().clone();
+        // The grading page links to a run, not only to code.
+        if fragment.contains("&solution=") && fragment.contains("&first_seed=") {
+            link.send_message(Msg::Run);
+        }
         Self {
             workspace: Workspace::open(assignment, fragment).expect("the parent has checked the link"),
             seeds: Seeds::of_link(fragment),
@@ -210,8 +206,10 @@ impl Component for Page {
     fn view(&self, context: &Context<Self>) -> Html {
         let link = context.link();
         let failure = self.status.report().and_then(|report| report.failure.as_ref());
-        let error_line =
-            failure.and_then(|failure| failure.line).filter(|_| self.is_current()).map(|line| line as usize);
+        let error_line = failure
+            .and_then(|failure| failure.line)
+            .filter(|_| self.tested == self.workspace.code)
+            .map(|line| line as usize);
         let tab = |(tab, label): (Tab, &str)| {
             html! { <button aria-pressed={(tab == self.tab).to_string()} onclick={link.callback(move |_| Msg::Tab(tab))}>{label}</button> }
         };

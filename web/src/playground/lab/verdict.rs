@@ -70,8 +70,11 @@ fn sentence(status: &Status, is_rerun: bool) -> Html {
     };
     match &report.failure {
         Some(failure) => {
-            let origin = failure.seed.map_or_else(|| "a fixed schedule".into(), |seed| format!("seed {seed}"));
-            let heading = if is_rerun { "This run still fails. ".into() } else { format!("Failed with {origin}. ") };
+            let heading = match failure.seed {
+                _ if is_rerun => "This run still fails. ".into(),
+                Some(seed) => format!("Failed with seed {seed}. "),
+                None => "Failed. ".into(),
+            };
             html! { <><b>{heading}</b>{&failure.reason}</> }
         }
         None if is_rerun => html! { <><b>{"This run passes now. "}</b>{"Choose “Run” to test all stages."}</> },

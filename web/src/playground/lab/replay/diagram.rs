@@ -1,6 +1,6 @@
 //! The space-time diagram of a lab's run. Time runs downwards, one listed event to a row.
 
-use quorate_sim::lab::{EventKind, Fate, Replay};
+use quorate_sim::lab::{EventKind, Replay};
 
 use crate::render::draw_list::{DrawList, Glyph, Point, Shape, Style, Token};
 
@@ -34,7 +34,7 @@ pub(super) fn draw(replay: &Replay, rows: &[usize]) -> (DrawList, (f64, f64)) {
         match event.kind {
             EventKind::Message { from, sent, fate } => {
                 let start = place(from, departure(replay, rows, from, sent));
-                if fate == Fate::Delivered {
+                if fate.arrives() {
                     marks.arrow(start, at, Style::stroke(Token::Gossip, 1.0));
                 } else {
                     let end = at.step_towards(Point::new(start.x, at.y), LANE_PX / 3.0);
@@ -68,6 +68,9 @@ pub(super) fn draw(replay: &Replay, rows: &[usize]) -> (DrawList, (f64, f64)) {
 /// Returns the row at which a message leaves: that of the sender's event just before, or else the gap between two rows.
 fn departure(replay: &Replay, rows: &[usize], from: usize, sent: usize) -> f64 {
     let earlier = rows.partition_point(|index| *index < sent);
-    let is_own = earlier.checked_sub(1).is_some_and(|row| replay.events[rows[row]].node == Some(from));
-    earlier as f64 - if is_own { 1.0 } else { 0.5 }
+    // A lost message is listed when it is sent, but nothing happens at its receiver.
+    let is_lost =
+        |index: &usize| matches!(replay.events[*index].kind, EventKind::Message { fate, .. } if !fate.arrives());
+    let cause = rows[..earlier].iter().rposition(|index| !is_lost(index));
+    cause.filter(|row| replay.events[rows[*row]].node == Some(from)).map_or(earlier as f64 - 0.5, |row| row as f64)
 }

@@ -6,7 +6,7 @@ mod stage;
 
 use std::rc::Rc;
 
-use quorate_sim::lab::{EventKind, Fate, Replay, Report, Seconds};
+use quorate_sim::lab::{EventKind, Replay, Report, Seconds};
 use web_sys::Element;
 use yew::prelude::*;
 
@@ -84,7 +84,8 @@ fn list(replay: &Replay, rows: &[usize], reason: &str) -> Html {
     let item = |(row, index): (usize, &usize)| {
         let event = &replay.events[*index];
         let kind = match event.kind {
-            EventKind::Message { fate: Fate::Delivered, .. } | EventKind::Synced => "detail",
+            EventKind::Message { fate, .. } if fate.arrives() => "detail",
+            EventKind::Synced => "detail",
             EventKind::Message { .. } | EventKind::Crash | EventKind::Mistake => "bad",
             _ => "",
         };

@@ -1,6 +1,6 @@
 //! The cluster of a lab after one event: each node with its state, the cut links, and the event's message.
 
-use quorate_sim::lab::{Event, EventKind, Fate, Replay};
+use quorate_sim::lab::{Event, EventKind, Replay};
 use yew::prelude::*;
 
 use crate::render::draw_list::{DrawList, Point, Shape, Style, Token};
@@ -52,10 +52,10 @@ fn links(nodes: usize, past: &[Event]) -> DrawList {
         && from != to
     {
         let mut path = arc(from, to);
-        path.truncate(if fate == Fate::Delivered { SEGMENTS - 1 } else { SEGMENTS * 2 / 3 });
+        path.truncate(if fate.arrives() { SEGMENTS - 1 } else { SEGMENTS * 2 / 3 });
         let (before, end) = (path[path.len() - 2], path[path.len() - 1]);
         list.push(Shape::Path(path), Style::stroke(Token::Ink, 2.5));
-        if fate == Fate::Delivered {
+        if fate.arrives() {
             list.arrow(before, end, Style::stroke(Token::Ink, 2.5));
         } else {
             list.push(Shape::Cross(end, 12.0), Style::stroke(Token::Lost, 3.0));
