@@ -48,7 +48,7 @@ groups:
           description: >-
             /ready lists them. If they are wrong, correct --seed-nodes. If the two clusters should be one, back up one
             of them, restart its nodes with empty data directories, and restore the backup.
-          manual: docs/operate.md#seeds-in-another-cluster
+          manual: docs/troubleshooting.md#seeds-in-another-cluster
 
       - alert: QuorateTransferStalled
         expr: quorate_transfer_stalled_seconds >= 300
@@ -69,7 +69,7 @@ groups:
           description: >-
             `quorate members` lists them. Restart them, or replace or remove those that are lost. Until then other
             nodes hold hints for them, and tombstone garbage collection is blocked.
-          manual: docs/operate.md#rebalancing-and-decommissioning
+          manual: docs/membership.md#rebalancing-and-decommissioning
 
       - alert: QuorateKeysUnavailable
         expr: |
@@ -111,7 +111,7 @@ groups:
           description: >-
             The unreachable node has exceeded the hint limit, and will miss writes until anti-entropy repairs them.
             Bring it back, or replace or remove it.
-          manual: docs/operate.md#rebalancing-and-decommissioning
+          manual: docs/membership.md#rebalancing-and-decommissioning
 
       - alert: QuorateDiskLow
         expr: quorate_disk_free_bytes < 2 * 1024 * 1024 * 1024 and quorate_disk_used_bytes > 0
@@ -120,7 +120,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has {{ $value | humanize1024 }}B of free disk space"
           description: "The node will soon reject writes. Add disk space, or move some of its keys to other nodes."
-          manual: docs/operate.md#a-disk-is-full
+          manual: docs/recovery.md#a-disk-is-full
 
       - alert: QuorateDiskUnwritable
         expr: quorate_warnings{code=~"disk_full|disk_hung"} > 0
@@ -147,7 +147,7 @@ groups:
         annotations:
           summary: "The disk of {{ $labels.instance }} will be full within a day"
           description: "The forecast is based on the last six hours. Add disk space or nodes."
-          manual: docs/operate.md#a-disk-is-full
+          manual: docs/recovery.md#a-disk-is-full
 
       - alert: QuorateDiskSlow
         expr: histogram_quantile(0.99, rate(quorate_fsync_duration_seconds_bucket[5m])) > 0.25
@@ -189,7 +189,7 @@ groups:
           summary: "{{ $value }} inputs are queued for thread {{ $labels.thread }} on {{ $labels.instance }}"
           description: >-
             The node is short of CPU, and rejects requests at a queue length of 4,096. A CPU profile shows the cause.
-          manual: docs/monitoring.md#troubleshooting
+          manual: docs/monitoring.md#diagnostic-commands
 
       - alert: QuorateCollectionHeldUp
         expr: max without (instance) (quorate_collection_held_up_seconds) > 3600
@@ -199,7 +199,7 @@ groups:
           description: >-
             Deleted and expired keys use disk space until every member agrees to collect them. The node is down, or
             its clock is behind: restart it, correct its clock, or remove it.
-          manual: docs/operate.md#rebalancing-and-decommissioning
+          manual: docs/membership.md#rebalancing-and-decommissioning
 
       - alert: QuorateClockOff
         expr: abs(quorate_clock_off_milliseconds) > 10000
@@ -220,7 +220,7 @@ groups:
           description: >-
             `quorate layout show` reports how many slices have moved, and how many each owner holds. Bring back any
             owner that is behind, or revert the layout change.
-          manual: docs/operate.md#rebalancing-and-decommissioning
+          manual: docs/membership.md#rebalancing-and-decommissioning
 
       # Prometheus 3 stores the bound 25 as "25.0".
       - alert: QuorateRegionLagging

@@ -133,8 +133,8 @@ enum Command {
     Fork(commands::fork::ForkArguments),
     /// Copy the keys of a running Redis or Valkey into the cluster, with their types and TTLs.
     ///
-    /// Keys that exist in the cluster are replaced, and no key is deleted. So it is safe to run again, until applications
-    /// write to the cluster. Keys that do not fit are named, the rest is imported, and the exit code is 1.
+    /// Keys that exist in the cluster are kept, unless --replace is given, and no key is deleted. Keys that do not fit are
+    /// named, the rest is imported, and the exit code is 1.
     Import(Box<import::ImportArguments>),
     /// Write the keys of a JSON Lines file.
     ///

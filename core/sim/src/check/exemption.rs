@@ -45,7 +45,7 @@ exemptions! {
     SecondDot, "second_dot", "consistency.md": "All attempts count as a single write.";
     UnknownRegion, "unknown_region", "regions.md": "may arrive only by anti-entropy";
     ForcedLayout, "forced_layout", "regions.md": "That loses the writes which it had not yet replicated";
-    ForcedRecovery, "forced_recovery", "operate.md": "Writes that only the lost voters held are lost.";
+    ForcedRecovery, "forced_recovery", "recovery.md": "Writes that only the lost voters held are lost.";
     SuspectReplica, "suspect_replica", "strong-keys.md": "A corrupt replica [is repaired from the others]";
     MostClocksJump, "most_clocks_jump", "strong-keys.md":
         "If most clocks jump while their nodes are down, TTLs are off by that jump.";

@@ -197,11 +197,17 @@ fn commands(page: &str) -> String {
 
 /// Runs the commands of a page on other ports, in a temporary directory.
 fn try_page(page: &str, ports: &[u16]) {
+    try_pages(&[page], ports);
+}
+
+/// Runs the commands of pages that continue each other.
+fn try_pages(pages: &[&str], ports: &[u16]) {
     if !has_program("curl") {
         return;
     }
     let ports: Vec<String> = ports.iter().map(u16::to_string).collect();
-    let mut script = format!("{PRELUDE}PORTS='{}'\n{}", ports.join(" "), commands(page));
+    let commands: String = pages.iter().map(|page| commands(page)).collect();
+    let mut script = format!("{PRELUDE}PORTS='{}'\n{commands}", ports.join(" "));
     // Other systems are absent.
     for written in ["127.0.0.1:4318", "127.0.0.1:9000"] {
         script = script.replace(written, &format!("127.0.0.1:{}", crate::support::free_port()));
@@ -211,7 +217,7 @@ fn try_page(page: &str, ports: &[u16]) {
             .replace(&format!(":{written}"), &format!(":{port}"))
             .replace(&format!("--port {written}"), &format!("--port {port}"));
     }
-    run_script(page, &script);
+    run_script(&pages.join(", "), &script);
 }
 
 /// Runs commands of the manual in a temporary directory.
@@ -248,7 +254,8 @@ fn commands_for_a_running_cluster_work() {
 
 #[test]
 fn commands_that_create_and_change_a_cluster_work() {
-    try_page("docs/operate.md", &[0; 3].map(|_| crate::support::free_port()));
+    let pages = ["docs/operate.md", "docs/membership.md", "docs/upgrading.md", "docs/recovery.md"];
+    try_pages(&pages, &[0; 3].map(|_| crate::support::free_port()));
 }
 
 #[test]
@@ -285,6 +292,9 @@ fn every_page_with_commands_is_tested() {
         "monitoring.md",
         "playground.md",
         "operate.md",
+        "membership.md",
+        "upgrading.md",
+        "recovery.md",
         "queries.md",
         "regions.md",
         "security.md",

@@ -24,7 +24,7 @@ pub(super) fn view(report: &Report) -> Html {
             <p class="muted">
                 {"If the other nodes have "}<code>{"--cluster"}</code>
                 {", TLS, tokens or a peer secret, it needs the same. "}
-                <a href="./manual/docs/operate.html#rebalancing-and-decommissioning">{"Manual"}</a>
+                <a href="./manual/docs/membership.html#rebalancing-and-decommissioning">{"Manual"}</a>
             </p>
         </section>
     }

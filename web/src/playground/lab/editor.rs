@@ -73,7 +73,7 @@ pub(super) fn Editor(props: &Props) -> Html {
     }
 }
 
-/// Carries out a key. Returns `None` if it is left to the browser.
+/// Applies a key. Returns `None` if it is left to the browser.
 fn press(event: &KeyboardEvent) -> Option<()> {
     let area: HtmlTextAreaElement = event.target_unchecked_into();
     let (start, end) = (area.selection_start().ok()??, area.selection_end().ok()??);
