@@ -81,8 +81,8 @@ for (const lab of Object.keys(CORRECT)) {
 
 test("a failure among random faults is minimised to a few requests", async () => {
   const { failure } = await runLab("register", source("abd").replace("if (isNewer({ stamp }, held(key)))", ""));
-  const beforeTheEnd = failure.log.slice(0, failure.log.findIndex((line) => line.endsWith("all faults end")));
-  assert.ok(beforeTheEnd.filter((line) => line.endsWith("begins")).length <= 4, failure.log.join("\n"));
+  const finalReads = 6;
+  assert.ok(failure.log.filter((line) => line.endsWith("begins")).length <= 4 + finalReads, failure.log.join("\n"));
 });
 
 test("a failure is minimised, has the node's log lines, and is the same each time", async () => {

@@ -326,7 +326,9 @@ impl Run {
     /// Judges the run once it has ended.
     pub(super) fn verdict(&self) -> Result<(), Failure> {
         self.failure.clone().map_or(Ok(()), Err)?;
-        for operation in &self.history {
+        // Progress may rely on clocks, as ballots made of timestamps do. Safety must not.
+        let are_clocks_right = self.nodes.iter().all(|node| node.skew_ms == 0);
+        for operation in self.history.iter().filter(|_| are_clocks_right) {
             let is_in_time = operation.is_served() && operation.end() <= Some(operation.start + RESPONSE_MAX);
             let node = self.index_of(operation.node.as_str());
             if !is_in_time && node.is_some_and(|node| self.standings.must_serve(self.lab, node, operation.start)) {
