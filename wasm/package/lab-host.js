@@ -104,13 +104,9 @@ export function inBrowser() {
     });
   /** @type {Map<Promise<unknown>, unknown>} */
   const rejections = new Map();
-  const marker = Symbol();
-  /** @type {(value?: unknown) => void} */
-  let onMarker = () => {};
   const add = (/** @type {PromiseRejectionEvent} */ event) => {
     event.preventDefault();
-    if (event.reason === marker) onMarker();
-    else rejections.set(event.promise, event.reason);
+    rejections.set(event.promise, event.reason);
   };
   const remove = (/** @type {PromiseRejectionEvent} */ event) => rejections.delete(event.promise);
   listen("unhandledrejection", add);
@@ -118,11 +114,8 @@ export function inBrowser() {
   return {
     nextTask,
     async takeRejections() {
-      // Rejections are reported in order, so this one comes last.
-      await new Promise((resolve) => {
-        onMarker = resolve;
-        Promise.reject(marker);
-      });
+      // Those of the last input are reported in a task of their own.
+      await nextTask();
       const reasons = [...rejections.values()];
       rejections.clear();
       return reasons;
