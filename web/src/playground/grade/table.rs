@@ -104,7 +104,20 @@ impl Row {
 
 fn is_column_name(cell: &str) -> bool {
     let name = cell.to_lowercase().replace(|c: char| !c.is_alphabetic(), "");
-    let usual = ["id", "nr", "student", "nom", "nombre", "email", "timestamp", "link", "url", "exercise", "solution"];
+    let usual = [
+        "id",
+        "identifier",
+        "nr",
+        "student",
+        "nom",
+        "nombre",
+        "email",
+        "timestamp",
+        "link",
+        "url",
+        "exercise",
+        "solution",
+    ];
     usual.contains(&name.as_str()) || name.ends_with("name") || name.contains("studentid")
 }
 
