@@ -167,7 +167,7 @@ impl Node {
         self.memory_bytes("VmRSS:")
     }
 
-    /// Returns the peak resident set size of the process.
+    /// Returns the peak resident set size of the process. The kernel counts lazily, so it can shrink a little.
     pub(crate) fn peak_resident_bytes(&self) -> u64 {
         self.memory_bytes("VmHWM:")
     }
