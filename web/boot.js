@@ -27,7 +27,7 @@ const route = () => {
   document.documentElement.dataset.route = isStart ? "start" : "app";
   // Labs and grading are a program of their own, which the other pages need not download.
   const isLabs = !isLive && /^#(lab=|grade$)/.test(location.hash);
-  document.getElementById("labs").hidden = !isLabs;
+  document.getElementById("labs")?.toggleAttribute("hidden", !isLabs);
   start(isLabs ? "./labs.js" : program);
   if (location.hash === "#demos") document.getElementById("demos")?.scrollIntoView();
   else scrollTo(0, 0);

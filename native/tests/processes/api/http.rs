@@ -348,7 +348,7 @@ fn other_origins_may_frame_the_playground_but_not_the_dashboard() {
     for (path, ancestors) in [("/", "frame-ancestors 'none'"), ("/playground", "frame-ancestors *")] {
         let response = single.node.get(path);
         let policy = response.header("content-security-policy").expect("a policy");
-        assert!(policy.ends_with(ancestors), "{path}: {policy}");
+        assert!(policy.split("; ").any(|directive| directive == ancestors), "{path}: {policy}");
     }
 }
 
