@@ -47,16 +47,27 @@ impl Clock {
 pub(super) struct WallClock {
     /// The wall-clock time at [`Time::ZERO`], since the Unix epoch.
     origin: Duration,
+    /// The origin that the shard has.
+    reported: Option<Duration>,
 }
 
 impl WallClock {
-    /// Returns the wall-clock time at `now`, since the Unix epoch.
-    pub(super) fn read(&mut self, clock: &Clock, now: Time) -> Duration {
+    /// Returns the wall-clock time at `now`, since the Unix epoch, unless the shard can derive it from the last one.
+    pub(super) fn read(&mut self, clock: &Clock, now: Time) -> Option<Duration> {
         let before = clock.now();
         let system = epoch::now();
         let after = clock.now();
         self.observe(before..=after, system);
-        self.at(now)
+        self.has_moved().then(|| self.at(now))
+    }
+
+    /// Returns true once for each step or drift of a millisecond, which is the resolution of timestamps.
+    fn has_moved(&mut self) -> bool {
+        let has_moved = self.reported.is_none_or(|origin| origin.abs_diff(self.origin) >= Duration::from_millis(1));
+        if has_moved {
+            self.reported = Some(self.origin);
+        }
+        has_moved
     }
 
     /// Takes a reading of the system's clock from some time in `taken`. The thread may have been preempted, so the origin
@@ -88,6 +99,7 @@ mod tests {
         ] {
             wall.observe(Time::from_ms(before_ms)..=Time::from_ms(after_ms), Duration::from_millis(system_ms));
             assert_eq!(wall.at(Time::from_ms(before_ms)), Duration::from_millis(expected_ms), "{event}");
+            assert_eq!(wall.has_moved(), !event.starts_with("preempted"), "{event}");
         }
     }
 }

@@ -2,7 +2,6 @@
 
 use std::collections::HashMap;
 use std::task::Waker;
-use std::time::Duration;
 
 use quorate_core::error::RequestError;
 use quorate_core::event::OperationKind;
@@ -29,9 +28,6 @@ use crate::epoch;
 use crate::observability::spans::Recording;
 use crate::observability::trace;
 
-/// The interval at which the shard is given the wall-clock time.
-const WALL_INTERVAL: Duration = Duration::from_secs(1);
-
 pub(super) struct ShardMachine {
     pub(super) shard: Shard<Store>,
     pub(super) clock: Clock,
@@ -43,7 +39,8 @@ pub(super) struct ShardMachine {
     listed: HashMap<Token, PageSender>,
     next_list: u64,
     wall: WallClock,
-    wall_due: Time,
+    /// True once the current turn has read the wall clock.
+    has_read_wall: bool,
     log: trace::Data,
     witness: EventSink,
     spans: PeerSpans,
@@ -64,7 +61,7 @@ impl ShardMachine {
             shard.enable_prefetch();
         }
         let (callers, listed, log, spans, turn, early) = Default::default();
-        let (next_list, wall_due) = (0, Time::ZERO);
+        let next_list = 0;
         let wall = WallClock::default();
         Self {
             shard,
@@ -76,7 +73,7 @@ impl ShardMachine {
             listed,
             next_list,
             wall,
-            wall_due,
+            has_read_wall: false,
             log,
             witness,
             spans,
@@ -87,6 +84,15 @@ impl ShardMachine {
 
     fn step(&mut self, now: Time, input: Input) -> Due {
         self.turn.next_step().run(|| self.execute(now, input))
+    }
+
+    /// Gives the shard any step of the system's clock, before the first input of a turn. A write with a timestamp from
+    /// before a correction would hide its later siblings.
+    fn follow_wall(&mut self, now: Time) -> Due {
+        if std::mem::replace(&mut self.has_read_wall, true) {
+            return Due::default();
+        }
+        self.wall.read(&self.clock, now).map(|wall| self.step(now, Input::Wall(wall))).unwrap_or_default()
     }
 
     fn receive(&mut self, now: Time, arrival: &Arrival) -> Due {
@@ -168,7 +174,8 @@ impl Machine for ShardMachine {
     }
 
     fn on_input(&mut self, now: Time, input: ShardInput) -> Due {
-        match input {
+        let mut due = self.follow_wall(now);
+        due.add(match input {
             ShardInput::Messages(arrival) => {
                 self.early.hold(now, arrival).map(|arrival| self.receive(now, &arrival)).unwrap_or_default()
             }
@@ -177,7 +184,7 @@ impl Machine for ShardMachine {
                 let (is_affordable, token) = (self.callers.can_afford(&caller), self.callers.add(caller));
                 if !is_affordable {
                     self.callers.record_reply(now, token, Box::new(Err(RequestError::Overloaded)));
-                    return Due::default();
+                    return due;
                 }
                 self.request(now, token, request, regions, &waiter)
             }
@@ -212,17 +219,13 @@ impl Machine for ShardMachine {
                 self.shard.follow_events(interval);
                 Due::default()
             }
-        }
+        });
+        due
     }
 
     fn on_time(&mut self, now: Time) -> Due {
         self.shard.storage().collect_loads();
-        let mut due = Due::default();
-        if now >= self.wall_due {
-            self.wall_due = now + WALL_INTERVAL;
-            let wall = self.wall.read(&self.clock, now);
-            due = self.step(now, Input::Wall(wall));
-        }
+        let mut due = self.follow_wall(now);
         epoch::set_correction(self.shard.clock_correction_ms());
         for arrival in self.early.release(now, self.shard.routing().is_some()) {
             due.add(self.receive(now, &arrival));
@@ -244,6 +247,7 @@ impl Machine for ShardMachine {
     }
 
     fn flush_outputs(&mut self) {
+        self.has_read_wall = false;
         self.turn.end();
         self.outbox.flush();
         self.callers.deliver();
