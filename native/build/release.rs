@@ -11,7 +11,7 @@ use super::{embed, variable, wasm_target};
 /// The environment variable that points to a prebuilt web UI.
 const PREBUILT: &str = "QUORATE_PAGE_DIRECTORY";
 /// The sources of the web UI, relative to the root of the repository.
-const SOURCES: [&str; 17] = [
+const SOURCES: [&str; 18] = [
     "Cargo.lock",
     "Cargo.toml",
     "core/Cargo.toml",
@@ -21,6 +21,7 @@ const SOURCES: [&str; 17] = [
     "native/api/src",
     "native/collection/src",
     "wasm/Cargo.toml",
+    "wasm/package",
     "wasm/src",
     "web",
     "index.html",
