@@ -3,3 +3,4 @@
 pub mod browser;
 pub(crate) mod text_file;
 pub(crate) mod worker;
+pub mod worker_scope;

@@ -8,9 +8,9 @@ use std::cell::RefCell;
 use std::rc::Rc;
 use std::time::Duration;
 
-use js_sys::{Array, Uint8Array};
+use quorate_web::platform::worker_scope;
 use wasm_bindgen::prelude::*;
-use web_sys::{DedicatedWorkerGlobalScope, MessageEvent, Performance};
+use web_sys::Performance;
 
 use crate::Simulator;
 
@@ -25,7 +25,6 @@ const LARGE_UPDATE_INTERVAL_MS: f64 = 50.0;
 
 struct Runtime {
     simulator: Simulator,
-    scope: DedicatedWorkerGlobalScope,
     performance: Performance,
     last_turn_ms: f64,
     /// Earliest time of the next update, unless the user is waiting for it.
@@ -57,16 +56,13 @@ impl Runtime {
     }
 
     fn post(&mut self, response: &impl serde::Serialize) {
-        let bytes = postcard::to_allocvec(response).expect("messages are serializable");
-        let pause_ms = match (bytes.len() > LARGE_UPDATE_BYTES, self.simulator.player().is_fast_forwarding()) {
+        let bytes = worker_scope::post(response);
+        let pause_ms = match (bytes > LARGE_UPDATE_BYTES, self.simulator.player().is_fast_forwarding()) {
             (true, _) => LARGE_UPDATE_INTERVAL_MS,
             (false, true) => f64::from(TURN_INTERVAL_MS),
             (false, false) => 0.0,
         };
         self.next_update_ms = self.performance.now() + pause_ms;
-        let bytes = Uint8Array::from(bytes.as_slice());
-        let transfer = Array::of1(&bytes.buffer());
-        self.scope.post_message_with_transfer(&bytes.buffer(), &transfer).expect("a fresh buffer can be transferred");
     }
 
     /// Restarts the timer. Time that passed without turns, while the simulation was paused, is skipped.
@@ -81,27 +77,17 @@ impl Runtime {
         self.timer_is_set = !self.simulator.player().is_idle();
         if let (true, Some(wake)) = (self.timer_is_set, &self.wake) {
             let interval_ms = if self.simulator.player().is_fast_forwarding() { 0 } else { TURN_INTERVAL_MS };
-            self.scope
+            worker_scope::scope()
                 .set_timeout_with_callback_and_timeout_and_arguments_0(wake.as_ref().unchecked_ref(), interval_ms)
                 .expect("a worker has timers");
         }
     }
 }
 
-fn receive(runtime: &Rc<RefCell<Runtime>>, message: &MessageEvent) {
-    let bytes = Uint8Array::new(&message.data()).to_vec();
-    let mut runtime = runtime.borrow_mut();
-    runtime.simulator.request(postcard::from_bytes(&bytes).expect("the UI and the Worker come from the same build"));
-    runtime.publish();
-    runtime.wake_up();
-}
-
 pub(crate) fn run(simulator: Simulator) {
-    let scope: DedicatedWorkerGlobalScope = js_sys::global().unchecked_into();
-    let performance = scope.performance().expect("a worker has a clock");
+    let performance = worker_scope::scope().performance().expect("a worker has a clock");
     let runtime = Rc::new(RefCell::new(Runtime {
         simulator,
-        scope: scope.clone(),
         last_turn_ms: performance.now(),
         performance,
         next_update_ms: 0.0,
@@ -111,10 +97,12 @@ pub(crate) fn run(simulator: Simulator) {
     let waking = Rc::clone(&runtime);
     runtime.borrow_mut().wake = Some(Closure::new(move || waking.borrow_mut().turn()));
     let receiving = Rc::clone(&runtime);
-    let on_message = Closure::<dyn FnMut(MessageEvent)>::new(move |message| receive(&receiving, &message));
-    scope.set_onmessage(Some(on_message.as_ref().unchecked_ref()));
-    // The Worker lives as long as the web page, so its only handler is never dropped.
-    on_message.forget();
+    worker_scope::listen(move |request| {
+        let mut runtime = receiving.borrow_mut();
+        runtime.simulator.request(request);
+        runtime.publish();
+        runtime.wake_up();
+    });
     // The first message signals to the UI that the Worker accepts commands.
     let mut runtime = runtime.borrow_mut();
     runtime.publish();
