@@ -1,5 +1,7 @@
 //! One run of a lab: its clock, network, disks and clients.
 
+mod faults;
+
 use alloc::collections::BTreeMap;
 use alloc::format;
 use alloc::rc::Rc;
@@ -14,15 +16,14 @@ use serde::Serialize;
 use serde_json::Value;
 use xxhash_rust::xxh64::xxh64;
 
-use super::availability::{Standing, Standings};
+use super::availability::Standings;
 use super::check::{self, Broken, Failure};
 use super::generate::{CLIENTS, key_of};
 use super::history::{Operation, Request, Response};
 use super::trace::{Event, EventKind, Fate, Seconds, Trace, describe_message};
 use super::{Lab, RESPONSE_MAX, SETTLING};
-use crate::schedule::describe;
-use crate::world::{Link, Network};
-use crate::{Action, ClientOperation, Schedule, Setting, node_name};
+use crate::world::Network;
+use crate::{Action, ClientOperation, Schedule, node_name};
 
 /// The most calls of all nodes in a run. It ends a flood.
 const CALLS_MAX: u32 = 100_000;
@@ -90,7 +91,9 @@ struct Node {
 /// A run in progress.
 pub(super) struct Run {
     lab: Lab,
-    setting: Setting,
+    seed: u64,
+    /// The latencies and the random faults of the network.
+    conditions: crate::Network,
     now: Time,
     queue: BTreeMap<(Time, u64), Item>,
     items: u64,
@@ -118,7 +121,8 @@ impl Run {
         };
         let mut run = Self {
             lab,
-            setting: schedule.setting.clone(),
+            seed,
+            conditions: schedule.setting.network,
             now: Time::ZERO,
             queue: BTreeMap::new(),
             items: 0,
@@ -139,23 +143,8 @@ impl Run {
             run.start(index);
         }
         run.note_standings();
-        let network = schedule.setting.network;
-        let faults = [
-            ("loses", network.loss_per_million),
-            ("duplicates", network.duplicate_per_million),
-            ("delays", network.tail_per_million),
-        ];
-        for (fault, rate) in faults.into_iter().filter(|(_, rate)| *rate > 0) {
-            run.note_network(format!("the network {fault} {} % of the messages", rate / 10_000));
-        }
+        run.apply_conditions(schedule);
         for step in &schedule.steps {
-            // A clock is ahead from the start, and never jumps.
-            if let Action::Clock { node, jump_ms, .. } = &step.action
-                && let Some(index) = run.index_of(node.as_str())
-            {
-                run.nodes[index].skew_ms = jump_ms.unsigned_abs();
-                run.note_network(format!("{node}’s clock is {jump_ms} ms ahead"));
-            }
             run.put(step.at, Item::Act(step.action.clone()));
         }
         run.put(schedule.steps.last().map_or(Time::ZERO, |step| step.at) + AFTERMATH, Item::EndOfFaults);
@@ -313,7 +302,7 @@ impl Run {
         let number = if at == self.now { earlier + 1 } else { 0 };
         self.nodes[node].draws = (self.now, number);
         let mut seed = [0; 32];
-        for (bytes, word) in seed.chunks_mut(8).zip([self.setting.seed, node as u64, self.now.0, number]) {
+        for (bytes, word) in seed.chunks_mut(8).zip([self.seed, node as u64, self.now.0, number]) {
             bytes.copy_from_slice(&word.to_le_bytes());
         }
         Rng::from_seed(seed)
@@ -376,37 +365,6 @@ impl Run {
         }
     }
 
-    fn note_network(&mut self, text: String) {
-        let Some(trace) = &mut self.trace else { return };
-        let links = (0..self.nodes.len()).flat_map(|from| (0..self.nodes.len()).map(move |to| (from, to)));
-        let cut = links.filter(|(from, to)| self.network.is_cut(*from, *to)).collect();
-        trace.push(Event { at: self.now, node: None, kind: EventKind::Network(cut), text });
-    }
-
-    fn crash(&mut self, index: usize) {
-        let node = &mut self.nodes[index];
-        if node.process.take().is_some() {
-            let when = if node.synced_at > self.now { " before its sync has ended" } else { "" };
-            node.synced_at = Time::ZERO;
-            self.note(index, EventKind::Crash, |id| format!("{id} crashes{when}"));
-        }
-    }
-
-    fn start(&mut self, index: usize) {
-        let node = &mut self.nodes[index];
-        if node.process.is_none() {
-            node.starts += 1;
-            node.process = Some(node.starts);
-            let process = node.starts;
-            // Before anything else of this instant.
-            self.queue.insert((self.now, index as u64), Item::Local(index, process, Input::Start));
-            self.items = self.items.max(self.nodes.len() as u64);
-            if process > 1 {
-                self.note(index, EventKind::Restart, |id| format!("{id} restarts"));
-            }
-        }
-    }
-
     fn handle(&mut self, item: Item) {
         match item {
             Item::Act(Action::Client { client, node, operation, .. }) => self.request(client, &node, &operation, false),
@@ -415,13 +373,7 @@ impl Run {
                 self.note_standings();
             }
             Item::EndOfFaults => {
-                self.network.stop_message_faults();
-                let is_fault = |event: &Event| matches!(event.kind, EventKind::Crash | EventKind::Network(_));
-                if self.trace.as_ref().is_some_and(|trace| trace.events.iter().any(is_fault)) {
-                    self.note_network("all faults end".into());
-                }
-                (0..self.nodes.len()).for_each(|node| self.start(node));
-                self.note_standings();
+                self.end_faults();
                 self.put(self.now + SETTLING, Item::FinalReads);
             }
             Item::FinalReads => {
@@ -450,59 +402,8 @@ impl Run {
         self.note(index, EventKind::Request, |_| format!("{operation} begins"));
         self.history.push(operation);
         let mut rng = self.draw(index);
-        let at = self.now + self.setting.network.latency(&mut rng);
+        let at = self.now + self.conditions.latency(&mut rng);
         self.put(at, Item::Local(index, self.nodes[index].starts, input));
-    }
-
-    fn inject(&mut self, fault: &Action) {
-        let index_of = |node: &NodeId| self.index_of(node.as_str());
-        match fault {
-            Action::Crash { node, .. } if let Some(index) = index_of(node) => return self.crash(index),
-            Action::Restart { node } if let Some(index) = index_of(node) => return self.start(index),
-            Action::Heal => self.network.heal(),
-            &Action::Link { ref from, ref to, cut, loss_per_million, latency }
-                if let Some((from, to)) = index_of(from).zip(index_of(to)) =>
-            {
-                self.network.set_link(self.now, from, to, Link { cut, loss_per_million, latency });
-            }
-            Action::Partition { groups } => {
-                let sides: Vec<_> =
-                    self.nodes.iter().map(|node| groups.iter().position(|group| group.contains(&node.id))).collect();
-                for (from, own) in sides.iter().enumerate() {
-                    for (to, _) in sides.iter().enumerate().filter(|(_, other)| *other != own) {
-                        self.network.set_link(self.now, from, to, Link { cut: true, ..Link::default() });
-                    }
-                }
-                let names = |is_listed: bool| {
-                    let nodes = self.nodes.iter().zip(&sides).filter(|(_, side)| side.is_some() == is_listed);
-                    Vec::from_iter(nodes.map(|(node, _)| node.id.as_str())).join(", ")
-                };
-                return self.note_network(format!("a partition separates {} from {}", names(true), names(false)));
-            }
-            _ => return,
-        }
-        self.note_network(describe::of_action(fault).unwrap_or_default());
-    }
-
-    fn note_standings(&mut self) {
-        let (count, network) = (self.nodes.len(), &self.network);
-        let runs = |node: &usize| self.nodes[*node].process.is_some();
-        let touches = |one, other| !network.is_cut(one, other) || !network.is_cut(other, one);
-        let side_of = |node| Vec::from_iter((0..count).filter(runs).filter(|other| touches(node, *other)));
-        let standing = |node: usize| {
-            let side = side_of(node);
-            let is_flawless = |from: &usize| side.iter().all(|to| network.delivers_within(*from, *to, Duration::ZERO));
-            let is_sound = side.iter().all(|member| is_flawless(member) && side_of(*member) == side);
-            if !runs(&node) {
-                Standing::Down
-            } else if 2 * side.len() > count && is_sound && network.has_no_random_faults() {
-                Standing::InMajority
-            } else {
-                Standing::Running
-            }
-        };
-        let standings = (0..count).map(standing).collect();
-        self.standings.0.push((self.now, standings));
     }
 }
 
