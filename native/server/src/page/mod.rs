@@ -74,7 +74,7 @@ pub(crate) const CONTENT_SECURITY_POLICY: &str = "default-src 'none'; script-src
     base-uri 'none'; form-action 'none'; frame-ancestors 'none'";
 
 /// The frame that runs a student's code in a lab. Its own `meta` element denies it all resources.
-pub(crate) const LAB_SANDBOX: &str = "lab-sandbox.html";
+pub(crate) const LAB_SANDBOX: &str = "/lab-sandbox.html";
 /// The policy of that frame, which never gets the node's origin, even as a tab of its own.
 pub(crate) const LAB_SANDBOX_POLICY: &str = "sandbox allow-scripts";
 

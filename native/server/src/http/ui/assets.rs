@@ -68,10 +68,8 @@ impl App {
 
 /// Serves the playground. Any page may frame it: it connects to no node, so clickjacking has no effect.
 pub(crate) async fn document(State(app): State<Arc<App>>, headers: HeaderMap) -> Response {
-    let mut response = respond(app.build.page.document(), &headers).await;
     let policy = page::CONTENT_SECURITY_POLICY.replace("frame-ancestors 'none'", "frame-ancestors *; frame-src 'self'");
-    response.headers_mut().insert(CONTENT_SECURITY_POLICY, policy.parse().expect("a policy is ASCII"));
-    response
+    respond(app.build.page.document(), &policy, &headers).await
 }
 
 /// Serves the asset at this path, if there is one.
@@ -80,22 +78,19 @@ pub(crate) async fn file(page: Page, method: &Method, path: &str, headers: &Head
     if path == "/playground/" {
         return Some(Redirect::permanent("../playground").into_response());
     }
-    let name = path.strip_prefix('/')?;
-    let mut response = serve_asset(page.file(name)?, method, path, headers).await;
-    if name == page::LAB_SANDBOX {
-        response.headers_mut().insert(CONTENT_SECURITY_POLICY, HeaderValue::from_static(page::LAB_SANDBOX_POLICY));
-    }
-    Some(response)
+    Some(serve_asset(page.file(path.strip_prefix('/')?)?, method, path, headers).await)
 }
 
 async fn serve_asset(asset: Asset, method: &Method, path: &str, headers: &HeaderMap) -> Response {
     if *method == Method::GET || *method == Method::HEAD {
-        return respond(asset, headers).await;
+        let policy = if path == page::LAB_SANDBOX { page::LAB_SANDBOX_POLICY } else { page::CONTENT_SECURITY_POLICY };
+        return respond(asset, policy, headers).await;
     }
     ([(ALLOW, "GET, HEAD")], ApiError::method_not_allowed(method, path)).into_response()
 }
 
-async fn respond(asset: Asset, request_headers: &HeaderMap) -> Response {
+/// Responds with a file. `policy` is its `Content-Security-Policy`, if it is a document.
+async fn respond(asset: Asset, policy: &str, request_headers: &HeaderMap) -> Response {
     let known = list_items(request_headers, IF_NONE_MATCH).any(|tag| tag.trim() == asset.etag || tag.trim() == "*");
     let takes = |encoding| compression::accepts(request_headers, encoding);
     let (bytes, encoding) = match &asset.brotli {
@@ -112,7 +107,7 @@ async fn respond(asset: Asset, request_headers: &HeaderMap) -> Response {
         headers.insert(CONTENT_ENCODING, HeaderValue::from_static(encoding));
     }
     if asset.content_type.starts_with("text/html") {
-        headers.insert(CONTENT_SECURITY_POLICY, HeaderValue::from_static(page::CONTENT_SECURITY_POLICY));
+        headers.insert(CONTENT_SECURITY_POLICY, policy.parse().expect("a policy is ASCII"));
     }
     if known {
         *response.status_mut() = StatusCode::NOT_MODIFIED;
@@ -213,7 +208,7 @@ mod tests {
         let (_release, released) = std::sync::mpsc::channel::<()>();
         runtime.spawn_blocking(move || released.recv());
         let asset = Asset { raw: vec![0; COMPRESS_MIN_BYTES].into(), etag: "W/\"aside\"".to_owned(), ..asset() };
-        let response = respond(asset, &request_headers(&[(ACCEPT_ENCODING, "gzip")])).now_or_never();
+        let response = respond(asset, "", &request_headers(&[(ACCEPT_ENCODING, "gzip")])).now_or_never();
         assert!(response.is_none(), "it was compressed although the only other thread is busy");
     }
 
