@@ -195,6 +195,6 @@ fn reads_beyond_the_response_size_limit_use_no_memory() {
     let statuses = [0, 599, 600].map(|place| &outcomes[place]["status"]);
     assert_eq!(statuses, [200, 429, 200]);
     assert!(outcomes[599].to_string().contains("fewer keys"), "{}", outcomes[599]);
-    let grown = node.peak_resident_bytes().saturating_sub(before);
+    let grown = node.peak_above(before);
     assert!(grown < 300 << 20, "the peak grew by {grown} bytes");
 }

@@ -75,7 +75,7 @@ fn requests_for_many_strong_keys_or_large_values_wait_or_are_rejected_within_the
         let is_overloaded = |response: &str| response.starts_with("TRYAGAIN") || response == "429";
         let (served, others): (Vec<_>, Vec<_>) = responses.iter().partition(|response| response.starts_with(expected));
         assert!(!served.is_empty() && others.iter().all(|response| is_overloaded(response)), "{name}: {others:?}");
-        let grown = node.peak_resident_bytes().saturating_sub(before);
+        let grown = node.peak_above(before);
         peaks.push((name, grown / MIB));
     }
     assert!(peaks.iter().all(|(_, grown)| grown * MIB < DOCUMENTED_BYTES), "MiB after each load: {peaks:?}");

@@ -258,7 +258,7 @@ fn stalled_clients_neither_exhaust_the_memory_nor_starve_others() {
         assert_eq!(node.request("PUT", path, &[], &value[..MIB / 2]).status, 200, "{path}");
         assert_eq!(node.request("GET", path, &raw, &[]).body.len(), MIB / 2, "{path}");
     }
-    let grown = node.peak_resident_bytes().saturating_sub(before);
+    let grown = node.peak_above(before);
     assert!(grown < 100 << 20, "the peak grew by {grown} bytes");
 }
 
@@ -273,7 +273,7 @@ fn the_memory_of_a_value_that_was_read_is_reused() {
         for _ in 0..100 {
             assert_eq!(node.request("GET", path, &[("Accept", "application/octet-stream")], &[]).body.len(), MIB);
         }
-        let grown = node.peak_resident_bytes().saturating_sub(before);
+        let grown = node.peak_above(before);
         assert!(grown < 40 << 20, "the peak grew by {grown} bytes for {path}");
     }
 }
@@ -288,6 +288,6 @@ fn a_small_compressed_batch_is_not_parsed_into_a_large_one() {
     let response =
         node.request("POST", "/api/v1/batch", &[("Content-Encoding", "gzip")], &encoder.finish().expect("ends"));
     assert!(response.message().contains("1 to 1000 operations, not 400001"), "{}", response.message());
-    let grown = node.peak_resident_bytes().saturating_sub(before);
+    let grown = node.peak_above(before);
     assert!(grown < 40 << 20, "the peak grew by {grown} bytes");
 }

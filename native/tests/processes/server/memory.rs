@@ -120,7 +120,7 @@ fn no_request_for_eventual_keys_takes_a_node_beyond_its_memory() {
             let clients: Vec<_> = (0..clients).map(|_| scope.spawn(|| load.send(node))).collect();
             clients.into_iter().flat_map(|client| client.join().expect(name)).collect()
         });
-        let grown = node.peak_resident_bytes().saturating_sub(before);
+        let grown = node.peak_above(before);
         assert!(grown < TOTAL_BYTES, "{name}: the peak grew by {} MiB", grown >> 20);
         for refusal in refusals {
             let names_limit = ["--client-memory", "limit", "at most"].iter().any(|word| refusal.contains(word));

@@ -94,6 +94,6 @@ fn watchers_share_the_requests_and_the_memory_for_a_change() {
     // These watches read the change from the history. No watcher reads the whole event.
     streams.extend((0..10).map(|_| open(node, &format!("prefix=k&since={since}"))));
     streams.iter_mut().for_each(|stream| read_until(stream, "value_base64"));
-    let grown = node.peak_resident_bytes().saturating_sub(before);
+    let grown = node.peak_above(before);
     assert!(grown < 64 << 20, "{grown} bytes");
 }

@@ -167,9 +167,14 @@ impl Node {
         self.memory_bytes("VmRSS:")
     }
 
-    /// Returns the peak resident set size of the process. The kernel counts lazily, so it can shrink a little.
+    /// Returns the peak resident set size of the process.
     pub(crate) fn peak_resident_bytes(&self) -> u64 {
         self.memory_bytes("VmHWM:")
+    }
+
+    /// Returns by how many bytes the peak exceeds an earlier size. The kernel counts lazily, so a peak can shrink a little.
+    pub(crate) fn peak_above(&self, before: u64) -> u64 {
+        self.peak_resident_bytes().saturating_sub(before)
     }
 
     fn memory_bytes(&self, field: &str) -> u64 {
