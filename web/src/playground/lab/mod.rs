@@ -37,8 +37,8 @@ pub(super) fn LabPage(Props { fragment }: &Props) -> Html {
     document().set_title(&format!("{title} · Quorate"));
     let page =
         assignment.ok_or_else(|| "This site has no such lab. Check the link.".to_owned()).and_then(|assignment| {
-            Workspace::open(&assignment, fragment).map_err(|rejection| rejection.to_string())?;
-            Ok(html! { <Page {assignment} fragment={fragment.clone()} /> })
+            let workspace = Workspace::open(&assignment, fragment).map_err(|rejection| rejection.to_string())?;
+            Ok(html! { <Page {assignment} {workspace} fragment={fragment.clone()} /> })
         });
     html! {
         <div class="frame lab">

@@ -49,6 +49,8 @@ pub(super) enum Msg {
 #[derive(PartialEq, Properties)]
 pub(super) struct Props {
     pub(super) assignment: Assignment,
+    /// The code with which the page opens.
+    pub(super) workspace: Workspace,
     pub(super) fragment: AttrValue,
 }
 
@@ -157,14 +159,14 @@ impl Component for Page {
     type Properties = Props;
 
     fn create(context: &Context<Self>) -> Self {
-        let Props { assignment, fragment } = context.props();
+        let Props { workspace, fragment, .. } = context.props();
         let link = context.link().clone();
         // The grading page links to a run, not only to code.
-        if fragment.contains("&solution=") && fragment.contains("&first_seed=") {
+        if workspace.link.is_some() && fragment.contains("&first_seed=") {
             link.send_message(Msg::Run);
         }
         Self {
-            workspace: Workspace::open(assignment, fragment).expect("the parent has checked the link"),
+            workspace: workspace.clone(),
             seeds: Seeds::of_link(fragment),
             tab: Tab::Task,
             tips: 0,

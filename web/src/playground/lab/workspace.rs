@@ -8,6 +8,7 @@ use crate::model::lab::link::{CODE_BYTES_MAX, Solution};
 use crate::platform::browser;
 use crate::playground::progress::SOLUTION_PREFIX;
 
+#[derive(Clone, PartialEq)]
 pub(super) struct Workspace {
     id: &'static str,
     pub(super) code: String,
