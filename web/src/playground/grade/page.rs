@@ -7,7 +7,7 @@ use web_sys::{File, FileList, HtmlInputElement, HtmlSelectElement, HtmlTextAreaE
 use yew::prelude::*;
 
 use super::file::{self, ENCODINGS};
-use super::gradebook::{Grade, Gradebook, Work, grade_of};
+use super::gradebook::{FAILED, Grade, Gradebook, Work, grade_of};
 use super::points::Points;
 use super::results::{self, Action, Listing};
 use super::settings::Settings;
@@ -135,7 +135,11 @@ impl GradePage {
                 (self.trial, self.timeout, self.error) = (None, None, NOT_LOADED);
                 return true;
             }
-            Update::Stuck(stage) => (false, format!("Stage “{}”: {STUCK}", stage.name())),
+            // A busy machine can cause this too, so it is not remembered.
+            Update::Stuck(stage) => {
+                self.record(context, &(FAILED, format!("Stage “{}”: {STUCK}", stage.name())));
+                return true;
+            }
             Update::Judged(report) => match report.failure {
                 Some(Counterexample { stage, seed, reason, .. }) => {
                     let seed = seed.map(|seed| format!(", seed {seed}")).unwrap_or_default();
