@@ -173,7 +173,7 @@ fn add_missing(entries: &mut Vec<Entry>) {
 
 /// A spreadsheet saves 123456789012 as 1.23457E+11.
 pub(super) fn is_usable_id(cell: &str) -> bool {
-    !cell.trim().is_empty() && !cell.contains("E+1")
+    cell.contains(char::is_alphanumeric) && !cell.contains("E+1")
 }
 
 /// Returns the grade for the verdict on an exercise. There is none if the replay crashed or hung.
@@ -208,7 +208,7 @@ fn id_column(Table { header, rows, .. }: &Table, entries: &[Entry]) -> Option<us
 }
 
 /// Reduces an ID to what survives a spreadsheet, which drops leading zeros, and adds separators or decimals.
-fn id_key(id: &str) -> String {
+pub(super) fn id_key(id: &str) -> String {
     let id = student_id(id);
     let whole = [".0", ".00", ",00"].iter().find_map(|decimals| id.strip_suffix(decimals)).unwrap_or(&id);
     whole.chars().filter(|c| !c.is_ascii_punctuation() && *c != ' ').skip_while(|c| *c == '0').collect()

@@ -32,7 +32,9 @@ pub(super) fn split(cell: &str) -> (String, Vec<String>) {
 /// Returns the positions at which the fragments of links begin.
 pub(super) fn starts(text: &str) -> Vec<usize> {
     // Many words end in “lab”.
-    let names_a_lab = |at: &usize| syllabus::ids(Kind::Lab).any(|id| text[at + "lab=".len()..].starts_with(id));
+    let names_a_lab = |at: &usize| {
+        text[..*at].ends_with('#') || syllabus::ids(Kind::Lab).any(|id| text[at + "lab=".len()..].starts_with(id))
+    };
     let labs = text.match_indices("lab=").map(|(at, _)| at).filter(names_a_lab);
     let mut starts: Vec<_> = text.match_indices("exercise=").map(|(at, _)| at).chain(labs).collect();
     starts.sort_unstable();

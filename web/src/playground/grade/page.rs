@@ -216,6 +216,7 @@ impl Component for GradePage {
                     }
                 };
                 (self.settings.text, self.listing) = (text, Default::default());
+                self.settings.excluded.clear();
                 self.restart(context, Gradebook::new(table));
                 // Each arrow key in the encoding menu reads the file again, so the menu keeps the focus.
                 let is_in_menu = document().active_element().is_some_and(|element| element.tag_name() == "SELECT");

@@ -2,16 +2,15 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::gradebook::{Entry, FAILED, Gradebook, PASSED, is_usable_id};
+use super::gradebook::{Entry, FAILED, Gradebook, PASSED, id_key, is_usable_id};
 use super::table::import_line;
-use crate::model::exercise::link::student_id;
 use crate::model::syllabus::{self, Kind};
 
 /// The best of a student's results for one item.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Score {
     Zero,
-    /// The link could not be judged, which is not the student's failure.
+    /// The teacher must decide: the link could not be judged, or its ID could not be checked.
     Open,
     One,
 }
@@ -65,29 +64,53 @@ pub(super) fn items(book: &Gradebook) -> Vec<&'static str> {
     graded.map(|(_, id)| id).filter(|id| named.contains(id)).collect()
 }
 
+/// What makes entries belong to one student.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+enum Identity<'a> {
+    Column(String),
+    /// Anyone can put an ID into a link, so the rows must also be alike.
+    Link(String, &'a [String]),
+    Row(usize),
+}
+
+/// Returns the ID under which an entry of a row is graded, which is empty if there is none, and its student.
+fn identify<'a>(book: &'a Gradebook, row: &'a [Entry], entry: &'a Entry) -> (&'a str, Identity<'a>) {
+    let cells = &book.table.rows[entry.row].cells;
+    let known = if let Some(column) = book.id_column {
+        Some(cells[column].trim()).filter(|id| is_usable_id(id)).map(|id| (id, Identity::Column(id_key(id))))
+    } else {
+        let own = [entry].into_iter().chain(row).find(|it| !it.student.is_empty() && it.grade.0 != "foreign");
+        own.map(|it| (it.student.as_str(), Identity::Link(id_key(&it.student), cells)))
+    };
+    known.unwrap_or(("", Identity::Row(entry.row)))
+}
+
 impl<'a> Points<'a> {
     /// Sums up the items that are not `excluded`. Rows with the same ID are one student.
     pub(super) fn new(book: &'a Gradebook, excluded: &BTreeSet<String>) -> Self {
-        let items: Vec<_> = items(book).into_iter().filter(|item| !excluded.contains(*item)).collect();
+        let named = items(book);
+        let items: Vec<_> = named.iter().copied().filter(|item| !excluded.contains(*item)).collect();
         let mut students = Vec::new();
         let mut positions = BTreeMap::new();
         for row in book.entries.chunk_by(|one, other| one.row == other.row) {
             let cells = &book.table.rows[row[0].row].cells;
-            let in_column = book.id_column.map(|column| cells[column].trim()).filter(|id| is_usable_id(id));
             for entry in row {
-                let in_links = [entry].into_iter().chain(row).map(|it| it.student.as_str()).find(|id| !id.is_empty());
-                let id = in_column.or(in_links);
-                let position = *positions.entry(id.map(student_id).ok_or(entry.row)).or_insert_with(|| {
-                    students.push(Student {
-                        cells,
-                        id: id.unwrap_or_default(),
-                        scores: vec![Score::Zero; items.len()],
-                    });
+                let (id, identity) = identify(book, row, entry);
+                let position = *positions.entry(identity).or_insert_with(|| {
+                    students.push(Student { cells, id, scores: vec![Score::Zero; items.len()] });
                     students.len() - 1
                 });
-                if let Some(item) = items.iter().position(|item| *item == entry.exercise) {
-                    let best = &mut students[position].scores[item];
-                    *best = Score::of(entry).max(*best);
+                let score = match Score::of(entry) {
+                    // The link may be a copy.
+                    Score::One if id.is_empty() => Score::Open,
+                    score => score,
+                };
+                // A link whose name is damaged may be for any item.
+                let is_for_any = score == Score::Open && !named.contains(&entry.exercise.as_str());
+                for (item, best) in items.iter().zip(&mut students[position].scores) {
+                    if is_for_any || *item == entry.exercise {
+                        *best = score.max(*best);
+                    }
                 }
             }
         }

@@ -133,7 +133,7 @@ fn cell(text: &str) -> Html {
 fn students(book: &Gradebook, points: &Points<'_>, page: std::ops::Range<usize>) -> Html {
     let score = |score: &Score| match score {
         Score::Open => {
-            html! { <td><strong title="The link has not been judged. See its result.">{"undecided"}</strong></td> }
+            html! { <td><strong title="See the result of its link, and the note.">{"undecided"}</strong></td> }
         }
         _ => html! { <td>{score.text()}</td> },
     };

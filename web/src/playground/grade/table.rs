@@ -54,7 +54,7 @@ impl Table {
         };
         let mut records = records(text, delimiter, true);
         // A form's header may quote the address of an exercise.
-        let has_solution = |cell: &String| links::split(cell).1.iter().any(|link| link.contains('&'));
+        let has_solution = |cell: &String| links::split(cell).1.iter().any(|link| link.contains("&student="));
         let link_column = |record: &[String]| record.iter().position(has_solution);
         let (first, column) = records.iter().enumerate().find_map(|(row, record)| Some((row, link_column(record)?)))?;
         // In any language, the column of e-mail addresses has a heading that is none.
@@ -68,7 +68,9 @@ impl Table {
                 && (record.iter().any(|cell| is_column_name(cell)) || lacks_an_address(record))
                 && !record.iter().any(|cell| cell.len() > 2 && cell.parse::<u64>().is_ok())
         };
-        let body = records.split_off(records[..first].iter().position(is_header).map_or(0, |row| row + 1));
+        let mut body = records.split_off(records[..first].iter().position(is_header).map_or(0, |row| row + 1));
+        // The second heading of a Canvas gradebook.
+        body.retain(|record| record[0].trim() != "Points Possible");
         let names = records.pop().unwrap_or_default();
         let mut rows: Vec<Row> = body.iter().map(|record| Row::of(record)).collect();
         let is_used =

@@ -212,3 +212,20 @@ fn only_a_report_of_canvas_gives_its_user_ids() {
         assert_eq!(lines(&csv), [header, "Points Possible,,,,,1", expected], "{text}");
     }
 }
+
+#[test]
+fn only_the_id_column_joins_rows_and_doubt_gives_no_points() {
+    let [right, wrong] = ["right", "wrong"].map(|code| lab_link("007", code));
+    let (edited, renamed) = (lab_link("8", "right").replace("=8&", "=007&"), right.replace("=counter", "=Counter"));
+    for (text, expected) in [
+        (format!("Name,ID,Link\nCy,,{right}\nAda,007,{right}"), &["Cy,,,,0", "Ada,007,007,1,1"][..]),
+        (format!("Name,Link\nCy,{edited}\nAda,{right}"), &["Cy,,0,0", "Ada,007,1,1"]),
+        (format!("Name,ID,Link\nAda,007,{wrong}\nAda,7,{right}"), &["Ada,007,007,1,1"]),
+        (format!("Name,ID,Link\nAda,007,{right}\nCy,-,\nDi,-,"), &["Ada,007,007,1,1", "Cy,-,,0,0", "Di,-,,0,0"]),
+        (format!("Name,ID,Link\nAda,007,{right}\nBob,8,{renamed}"), &["Ada,007,007,1,1", "Bob,8,8,,0"]),
+        (format!("Student ID,Solve #lab=counter&seeds=200\n007,{right}"), &["007,007,1,1"]),
+        (format!("Student,ID,Link\n  Points Possible,,\nAda,007,{right}"), &["Ada,007,007,1,1"]),
+    ] {
+        assert_eq!(lines(&Points::new(&graded(&text), &BTreeSet::new()).to_csv())[1..], *expected, "{text}");
+    }
+}
