@@ -8,10 +8,11 @@
   /** The longest time between two posts, which are also the signs of life. */
   const POST_INTERVAL_MS = 100;
   /** The globals that a student's code may use. All others are removed. */
-  const KEPT = `AggregateError Array ArrayBuffer BigInt Boolean DataView Error Float32Array Float64Array Infinity Int32Array
-    Iterator JSON Map Math NaN Number Object Promise Proxy RangeError ReferenceError Reflect RegExp Set String Symbol
-    SyntaxError TypeError Uint32Array Uint8Array WeakMap WeakSet isFinite isNaN parseFloat parseInt queueMicrotask
-    structuredClone undefined`.split(/\s+/);
+  const KEPT = `AggregateError Array ArrayBuffer BigInt BigInt64Array BigUint64Array Boolean DataView Date Error EvalError
+    Float32Array Float64Array Infinity Int16Array Int32Array Int8Array Iterator JSON Map Math NaN Number Object Promise Proxy
+    RangeError ReferenceError Reflect RegExp Set String Symbol SyntaxError TypeError URIError Uint16Array Uint32Array Uint8Array
+    Uint8ClampedArray WeakMap WeakSet decodeURI decodeURIComponent encodeURI encodeURIComponent isFinite isNaN parseFloat
+    parseInt queueMicrotask structuredClone undefined`.split(/\s+/);
 
   addEventListener("message", ({ data }) => run(data.files, data.job, data.source), { once: true });
 

@@ -19,7 +19,9 @@ const FILE = "student.js";
 const LINES_BEFORE = 2;
 /** Through these, nodes could share state, or see real time. */
 const ABSENT = ["globalThis", "self", "window", "global", "process", "fetch", "crypto", "performance", "setImmediate"];
-const DEFAULT_EXPORT = /^(\s*)export +default\b(\s*)(?:((?:async +)?function\b) *([\p{L}\d_$]*))?/mu;
+const DEFAULT_EXPORT = /^(\s*)export +default\b(\s*)(?:((?:async +)?function\b) *([\p{L}\d_$]*))?/gmu;
+const NAMED_EXPORT = /^([ \t]*)export +(?=(?:async|class|const|function|let|var)\b)/gm;
+const IMPORT = /\bimport(?=\s*(?:\(|\/[/*]|<!--|-->))/g;
 /** The sandbox removes the global. */
 const Compiler = Function;
 /** More than the engine keeps. */
@@ -146,18 +148,27 @@ export function inBrowser() {
  */
 function compile(source) {
   // No line is added or removed before the end, so that errors keep their line numbers.
-  let name = "default_export";
-  const body = source.replace(DEFAULT_EXPORT, (_, indentation, gap, keyword, own) => {
-    if (!keyword) return `${indentation}const ${name} =${gap}`;
+  // A comment may hold an export too, so the name of each is tried.
+  /** @type {string[]} */
+  const names = [];
+  const body = source.replace(NAMED_EXPORT, "$1").replace(DEFAULT_EXPORT, (_, indentation, gap, keyword, own) => {
+    const name = own || "default_export";
+    names.push(`typeof ${name} === "function" && ${name}`);
     // As an expression, the function would be called by a next line that starts with a bracket.
-    name = own || name;
-    return `${indentation}${gap}${keyword} ${name}`;
+    return keyword ? `${indentation}${gap}${keyword} ${name}` : `${indentation}const ${name} =${gap}`;
   });
-  if (body === source) throw new Error("it needs a line that starts with `export default`");
-  // All nodes would share an imported module.
-  if (/\bimport\s*(\(|\/[/*]|<!--|-->)|^import\b/m.test(source)) throw new Error("it cannot import modules");
-  const text = `"use strict"; ${body}\n;return ${name};\n//# sourceURL=${FILE}`;
-  return /** @type {Program} */ (new Compiler(...SIMULATED, ...ABSENT, text));
+  if (names.length === 0) throw new Error("it needs a line that starts with `export default`");
+  // In a block, the code may declare the names of the parameters anew.
+  const build = (/** @type {string} */ code) =>
+    new Compiler(...SIMULATED, ...ABSENT, `"use strict"; { ${code}\n;return ${names.join(" || ")}; }\n//# sourceURL=${FILE}`);
+  const program = build(body);
+  // All nodes would share an imported module. A lone `#` compiles only in a comment or a string.
+  try {
+    build(body.replace(IMPORT, "#"));
+  } catch {
+    throw new Error("it cannot import modules");
+  }
+  return /** @type {Program} */ (program);
 }
 
 /**
@@ -235,8 +246,16 @@ class Process {
     const timer = (set) => (/** @type {() => unknown} */ run, ms = 0) => set(ms, run);
     const cancel = (/** @type {(() => void) | undefined} */ stop) => stop?.();
     const math = Object.create(Math, { random: { value: node.random } });
-    const console = { log: node.log, error: node.log, warn: node.log };
-    const main = program(math, { now: node.now }, console, timer(node.after), timer(node.every), cancel, cancel);
+    const console = { log: node.log, debug: node.log, error: node.log, info: node.log, warn: node.log };
+    class SimulatedDate extends Date {
+      /** @override */
+      static now = node.now;
+      /** @param {[] | [number]} parts */
+      constructor(...parts) {
+        super(.../** @type {[number]} */ (parts.length > 0 ? parts : [node.now()]));
+      }
+    }
+    const main = program(math, SimulatedDate, console, timer(node.after), timer(node.every), cancel, cancel);
     if (typeof main !== "function") throw new TypeError("the default export must be a function");
     return main(node);
   }

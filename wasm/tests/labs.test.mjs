@@ -110,6 +110,7 @@ test("a mistake in the program has a verdict that names it", async () => {
     [main("node.send('Z', { type: 'x' });"), /“Z”, which is no node/],
     [main("globalThis.shared = 1;"), /TypeError.* \(line 3\)/],
     [main(""), /no handler for “broadcast”/],
+    [main("const url = '//'; import /**/ (url);"), /cannot import/],
     [main("if ("), /SyntaxError/],
     ["function main() {}", /export default/],
   ]) {
@@ -127,6 +128,18 @@ test("the default export may have any usual form", async () => {
     `function main(node) {${body}export default main;`,
   ]) {
     assert.equal((await runLab("broadcast", head + code, { seeds: 0 })).failure, null, code);
+  }
+});
+
+test("ordinary JavaScript beside the node changes nothing", async () => {
+  for (const code of [
+    "const process = 1, self = 2; let console = 3;",
+    "// no import (yet)",
+    "/*\nexport default function old(node) {}\n*/",
+    "export const N = 3;\nexport function helper() {}",
+    "console.info(new Uint16Array(1)); if (new Date().getTime() !== Date.now() || new Date(5) - 5) throw new Error();",
+  ]) {
+    assert.equal((await runLab("counter", `${code}\n${source("counter-vector")}`, { seeds: 0 })).failure, null, code);
   }
 });
 

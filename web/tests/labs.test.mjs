@@ -65,6 +65,9 @@ test("a failure is that of Node.js, can be stepped through, and passes after an 
     await page.getByLabel("Seeds per stage").fill("1");
     const { runs, messages_per_operation } = await runLab("broadcast", GOSSIP, { seeds: 1 });
     assert.equal(await verdict(page, GOSSIP), `Passed all ${runs} runs, with ${messages_per_operation.toFixed(1)} messages per request.`);
+    await editor(page).fill(STARTER);
+    await page.getByText("The code has changed since this run").waitFor();
+    await editor(page).fill(GOSSIP);
     await page.getByRole("link", { name: "Course" }).click();
     await page.locator('.lectures [href="#lab=broadcast"] .completed').waitFor();
     await page.goBack();
@@ -131,6 +134,7 @@ test("the code reaches no network, storage or document, and its nodes share no o
     "Object.getPrototypeOf(Math).shared = 1",
     "Object.getPrototypeOf([].values()).shared = 1",
     "({}).toString.shared = 1",
+    "Object.getPrototypeOf(Date).shared = 1",
     "RegExp.input = 'x'",
     "KEPT",
   ];

@@ -147,6 +147,9 @@ impl Page {
     fn result(&self) -> Html {
         html! {<>
             {verdict::view(&self.status, self.is_rerun)}
+            if self.status.state().0 != "idle" && self.tested != self.workspace.code {
+                <p class="lab-stale">{"The code has changed since this run."}</p>
+            }
             if let Some(report) = self.status.report().filter(|report| report.replay.is_some()) {
                 <ReplayView report={Rc::clone(report)} />
             }
