@@ -173,7 +173,7 @@ fn add_missing(entries: &mut Vec<Entry>) {
 
 /// A spreadsheet saves 123456789012 as 1.23457E+11.
 pub(super) fn is_usable_id(cell: &str) -> bool {
-    cell.contains(char::is_alphanumeric) && !cell.contains("E+1")
+    !cell.trim().is_empty() && !cell.contains("E+1")
 }
 
 /// Returns the grade for the verdict on an exercise. There is none if the replay crashed or hung.

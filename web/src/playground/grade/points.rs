@@ -77,7 +77,9 @@ enum Identity<'a> {
 fn identify<'a>(book: &'a Gradebook, row: &'a [Entry], entry: &'a Entry) -> (&'a str, Identity<'a>) {
     let cells = &book.table.rows[entry.row].cells;
     let known = if let Some(column) = book.id_column {
-        Some(cells[column].trim()).filter(|id| is_usable_id(id)).map(|id| (id, Identity::Column(id_key(id))))
+        // A placeholder such as `-` would join all who have it.
+        let id = Some(cells[column].trim()).filter(|id| is_usable_id(id) && id.contains(char::is_alphanumeric));
+        id.map(|id| (id, Identity::Column(id_key(id))))
     } else {
         let own = [entry].into_iter().chain(row).find(|it| !it.student.is_empty() && it.grade.0 != "foreign");
         own.map(|it| (it.student.as_str(), Identity::Link(id_key(&it.student), cells)))

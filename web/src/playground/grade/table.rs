@@ -70,7 +70,7 @@ impl Table {
         };
         let mut body = records.split_off(records[..first].iter().position(is_header).map_or(0, |row| row + 1));
         // The second heading of a Canvas gradebook.
-        body.retain(|record| record[0].trim() != "Points Possible");
+        body.retain(|record| record[0].trim() != "Points Possible" || link_column(record).is_some());
         let names = records.pop().unwrap_or_default();
         let mut rows: Vec<Row> = body.iter().map(|record| Row::of(record)).collect();
         let is_used =

@@ -223,6 +223,8 @@ fn only_the_id_column_joins_rows_and_doubt_gives_no_points() {
         (format!("Name,ID,Link\nAda,007,{wrong}\nAda,7,{right}"), &["Ada,007,007,1,1"]),
         (format!("Name,ID,Link\nAda,007,{right}\nCy,-,\nDi,-,"), &["Ada,007,007,1,1", "Cy,-,,0,0", "Di,-,,0,0"]),
         (format!("Name,ID,Link\nAda,007,{right}\nBob,8,{renamed}"), &["Ada,007,007,1,1", "Bob,8,8,,0"]),
+        (format!("Name,ID,Link\nAda,007,{right}\nCy,-,{right}"), &["Ada,007,007,1,1", "Cy,-,,0,0"]),
+        (format!("Name,ID,Link\nPoints Possible,007,{right}"), &["Points Possible,007,007,1,1"]),
         (format!("Student ID,Solve #lab=counter&seeds=200\n007,{right}"), &["007,007,1,1"]),
         (format!("Student,ID,Link\n  Points Possible,,\nAda,007,{right}"), &["Ada,007,007,1,1"]),
     ] {
