@@ -40,8 +40,12 @@ fn response(stream: &mut TcpStream) -> String {
     text
 }
 
-/// Returns a node that is not the Raft leader, and the others.
+/// Returns a node that is not the Raft leader, and the others. It first waits for the end of any earlier pause, which
+/// may have caused an election, and after which a node rejects writes for a moment.
 fn follower(cluster: &Cluster) -> (&Node, Vec<&Node>) {
+    for node in &cluster.nodes {
+        wait_until("the node accepts writes", || strong(node).run("SET awake 1") == "+OK");
+    }
     let leader = cluster.nodes[0].get("/api/v1/strong/status").json()["leader"].clone();
     let follower = cluster.nodes.iter().find(|node| leader != node.id).expect("two nodes follow");
     (follower, cluster.nodes.iter().filter(|node| node.id != follower.id).collect())
@@ -98,7 +102,6 @@ fn a_node_that_wakes_rejects_the_writes_in_its_sockets(cluster: &Cluster) {
     }
     strong(other).expect(&[("GET set", r#""2""#)]);
     eventual(other).expect(&[("GET set", r#""2""#), ("HGET hash field", r#""2""#)]);
-    wait_until("the node accepts writes again", || strong(paused).run("SET set 3") == "+OK");
 }
 
 fn a_client_gives_up_by_closing_its_connection_but_not_by_closing_it_at_once(cluster: &Cluster) {
