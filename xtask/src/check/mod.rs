@@ -12,6 +12,7 @@ pub(super) mod fuzz;
 pub(super) mod generated_clients;
 pub(super) mod kubernetes;
 pub(super) mod lint;
+mod panics;
 pub(super) mod redis_failover;
 pub(super) mod redis_suite;
 pub(super) mod sim;

@@ -13,7 +13,7 @@ use anyhow::{Context, Result, ensure};
 use crate::build::page::Quality;
 use crate::build::server::{PROCESSES, PROTOCOL, UNITS};
 use crate::build::{js_package, page, server};
-use crate::check::components;
+use crate::check::{components, panics};
 use crate::judge;
 use crate::support::progress::{Outcome, Progress};
 use crate::support::workspace::Workspace;
@@ -44,7 +44,7 @@ pub(crate) fn build(workspace: &Workspace) -> Result<Outcome> {
 
 /// Runs native tests that need no other program.
 pub(crate) fn native(workspace: &Workspace, targets: &[&str], depth: Depth) -> Result<Outcome> {
-    command::run(depth.pass(&mut server::tests(workspace, targets))).map(|()| Outcome::Passed)
+    panics::run(depth.pass(&mut server::tests(workspace, targets))).map(|()| Outcome::Passed)
 }
 
 /// The programs that process tests run, each with its Debian package. In CI a test fails without its program.
@@ -70,14 +70,18 @@ pub(crate) fn cluster(workspace: &Workspace, progress: &mut Progress, depth: Dep
     depth.pass(&mut tests).envs(counterparts(workspace, progress)?);
     // Nodes mostly wait for each other, so one test per core would leave the CPUs half idle.
     tests.arg("--").arg(format!("--test-threads={}", 2 * thread::available_parallelism()?.get()));
-    run_noting_skips(progress, &mut tests)
+    run_noting_skips(progress, &mut tests, panics::run)
 }
 
 /// Runs tests, and adds those that could not run to the summary. Each writes its name, a tab and the reason to a file,
 /// because a test harness hides such output.
-fn run_noting_skips(progress: &mut Progress, tests: &mut Command) -> Result<Outcome> {
+fn run_noting_skips(
+    progress: &mut Progress,
+    tests: &mut Command,
+    run: fn(&mut Command) -> Result<()>,
+) -> Result<Outcome> {
     let skipped = tempfile::NamedTempFile::new()?;
-    command::run(tests.env("SKIPPED_TESTS", skipped.path()))?;
+    run(tests.env("SKIPPED_TESTS", skipped.path()))?;
     for (test, reason) in fs::read_to_string(&skipped)?.lines().filter_map(|line| line.split_once('\t')) {
         progress.note(test, Outcome::Skipped(reason.to_owned()), Duration::ZERO);
     }
@@ -138,7 +142,7 @@ pub(crate) fn browser(workspace: &Workspace, progress: &mut Progress, depth: Dep
     tests.env("QUORATE_BINARY", server).env("QUORATE_PAGE", page);
     tests.env("QUORATE_PACKAGE", js_package::for_tests(workspace)?);
     tests.env("QUORATE_COMPONENTS", components::for_tests(workspace)?);
-    run_noting_skips(progress, depth.pass(&mut tests))
+    run_noting_skips(progress, depth.pass(&mut tests), command::run)
 }
 
 /// Returns the sorted `*.test.mjs` files of a directory. Node's own test discovery differs between versions.
