@@ -1,5 +1,6 @@
 //! CPU time, memory, disk use and file descriptors of local processes, and the load average. Linux only, because it reads /proc.
 
+use std::collections::HashSet;
 use std::fs;
 use std::io::{self, ErrorKind};
 use std::path::Path;
@@ -78,9 +79,36 @@ fn proportional_in(sums: &str) -> Option<u64> {
     Some(line.trim().strip_suffix(" kB")?.parse::<u64>().ok()? << 10)
 }
 
-/// Returns the number of file descriptors that a process has open.
-pub fn descriptors(id: u32) -> io::Result<usize> {
-    Ok(fs::read_dir(format!("/proc/{id}/fd"))?.count())
+/// The numbers of file descriptors that a process has open, by kind.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Descriptors {
+    /// Listeners and connections.
+    pub sockets: usize,
+    /// Distinct files below the data directory. They come and go with flushes and compactions.
+    pub data_files: usize,
+    /// All others, including those of a deleted data file, and of one that is open already.
+    pub others: usize,
+}
+
+/// Counts the file descriptors of a process. Those that it closes meanwhile are skipped.
+pub fn descriptors(id: u32, data_directory: &Path) -> io::Result<Descriptors> {
+    let data_directory = data_directory.canonicalize()?;
+    let mut descriptors = Descriptors::default();
+    let mut seen = HashSet::new();
+    for entry in fs::read_dir(format!("/proc/{id}/fd"))? {
+        let target = match fs::read_link(entry?.path()) {
+            Err(error) if error.kind() == ErrorKind::NotFound => continue,
+            target => target?,
+        };
+        if target.to_string_lossy().starts_with("socket:") {
+            descriptors.sockets += 1;
+        } else if target.starts_with(&data_directory) && target.exists() && seen.insert(target) {
+            descriptors.data_files += 1;
+        } else {
+            descriptors.others += 1;
+        }
+    }
+    Ok(descriptors)
 }
 
 /// Returns the total size of the files below a directory. Files that are removed meanwhile are skipped.
@@ -100,6 +128,8 @@ pub fn load_average() -> io::Result<String> {
 
 #[cfg(test)]
 mod tests {
+    use std::io::Read as _;
+    use std::process::{Command, Stdio};
     use std::time::Instant;
 
     use super::*;
@@ -125,6 +155,29 @@ mod tests {
         assert_eq!(proportional_in("Rss:    4096 kB\nPss:    2048 kB\nPss_Dirty: 1 kB\n"), Some(2 << 20));
         assert_eq!(proportional_in("Rss:    4096 kB\n"), None);
         assert!(resident_bytes(&[std::process::id()]).expect("/proc is readable") > 1 << 20);
+    }
+
+    #[test]
+    fn a_leaked_descriptor_never_passes_for_a_data_file() {
+        let root = tempfile::tempdir().expect("a directory");
+        let data = root.path().join("data");
+        fs::create_dir(&data).expect("creates");
+        let count = |opens: &str| {
+            let script = format!("exec {opens}; rm -f data/deleted; echo; read line");
+            let mut shell = Command::new("sh");
+            shell.args(["-c", &script]).current_dir(root.path()).stdin(Stdio::piped()).stdout(Stdio::piped());
+            let mut shell = shell.stderr(Stdio::null()).spawn().expect("starts");
+            shell.stdout.as_mut().expect("piped").read_exact(&mut [0]).expect("it has opened them");
+            let counted = descriptors(shell.id(), &data).expect("/proc is readable");
+            shell.wait().expect("it ends with its input");
+            counted
+        };
+        let before = count("");
+        for (opens, data_files, others) in
+            [("7>data/a 8>data/b", 2, 0), ("7>data/a 8>data/a", 1, 1), ("7>data/deleted", 0, 1), ("7>outside", 0, 1)]
+        {
+            assert_eq!(count(opens), Descriptors { data_files, others: before.others + others, ..before }, "{opens}");
+        }
     }
 
     #[test]

@@ -17,6 +17,8 @@ const PERCENTILES: [(usize, f64); 2] = [(10, 1.0), (50, 3.0)];
 pub(super) const MEMORY: Tolerance = Tolerance { relative: 0.05, absolute: 2.0 };
 pub(super) const DISK: Tolerance = Tolerance { relative: 0.1, absolute: 2.0 };
 pub(super) const DESCRIPTORS: Tolerance = Tolerance { relative: 0.05, absolute: 4.0 };
+/// Up to about 30 tables accumulate between two compactions, which can be further apart than the halves of a run.
+pub(super) const DATA_FILES: Tolerance = Tolerance { relative: 0.05, absolute: 30.0 };
 pub(super) const CPU: Tolerance = Tolerance { relative: 0.5, absolute: 2.0 };
 pub(super) const LATENCY: Tolerance = Tolerance { relative: 0.5, absolute: 2.0 };
 
@@ -43,7 +45,7 @@ pub(super) fn judge(all: &[Series], length: Duration) -> (String, Result<()>) {
     let (mut lines, mut growing) = (vec!["first and second half after the warm-up:".to_owned()], Vec::new());
     for series in all {
         let (statistics, is_flat) = series.compare_halves();
-        lines.push(format!("  {:<28}{statistics}  {}", series.name, if is_flat { "flat" } else { "GROWS" }));
+        lines.push(format!("  {:<30}{statistics}  {}", series.name, if is_flat { "flat" } else { "GROWS" }));
         growing.extend((!is_flat).then_some(series.name.as_str()));
     }
     (lines.join("\n"), if growing.is_empty() { Ok(()) } else { Err(anyhow!("not flat: {}", growing.join("; "))) })
@@ -82,7 +84,7 @@ mod tests {
 
     #[test]
     fn only_sustained_growth_fails() {
-        let table: [(&str, Tolerance, Shape, bool); 11] = [
+        let table: [(&str, Tolerance, Shape, bool); 13] = [
             ("constant", MEMORY, |_| 50.0, true),
             ("grows during the warm-up", MEMORY, |minute| 5.0 * minute.min(20.0), true),
             ("shrinks", MEMORY, |minute| 200.0 - minute, true),
@@ -93,6 +95,8 @@ mod tests {
             ("a leak of 100 kB a minute", MEMORY, |minute| 40.0 + 0.1 * minute, false),
             ("a leak under a sawtooth", DISK, |minute| 50.0 + 10.0 * (minute % 7.0) + 0.3 * minute, false),
             ("a descriptor for each restart", DESCRIPTORS, |minute| 60.0 + (minute / 5.0).floor(), false),
+            ("tables before a compaction", DATA_FILES, |minute| 10.0 + minute / 4.0, true),
+            ("a file for each flush", DATA_FILES, |minute| 10.0 + minute, false),
             ("ever higher peaks", DISK, |minute| 50.0 + (minute % 5.0) * minute, false),
         ];
         for (name, tolerance, shape, is_flat) in table {

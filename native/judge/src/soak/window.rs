@@ -4,9 +4,9 @@ use std::fmt;
 use std::time::Duration;
 
 use anyhow::Result;
-use quorate_local::usage;
+use quorate_local::usage::{self, Descriptors};
 
-use super::flatness::{CPU, DESCRIPTORS, DISK, LATENCY, MEMORY, Series};
+use super::flatness::{CPU, DATA_FILES, DESCRIPTORS, DISK, LATENCY, MEMORY, Series};
 use crate::cluster::Cluster;
 use crate::history::{Action, Operation, now};
 
@@ -16,8 +16,8 @@ pub(super) fn header(nodes: usize) -> String {
     let wide = 7 * nodes;
     let narrow = 5 * nodes + 1;
     format!(
-        "   time  requests  failed   p99 ms{:>wide$}{:>wide$}{:>narrow$}{:>narrow$}   load",
-        "memory MiB", "disk MiB", "descriptors", "CPU %"
+        "   time  requests  failed   p99 ms{:>wide$}{:>wide$}{:>narrow$}{:>narrow$}{:>narrow$}{:>narrow$}   load",
+        "memory MiB", "disk MiB", "sockets", "open data files", "other descriptors", "CPU %"
     )
 }
 
@@ -34,7 +34,7 @@ pub(super) struct Window {
 struct Resources {
     memory_mib: f64,
     disk_mib: f64,
-    descriptors: f64,
+    descriptors: Descriptors,
     cpu_percent: f64,
 }
 
@@ -91,7 +91,7 @@ impl Window {
             nodes.push(Resources {
                 memory_mib: footprint.mean_mib(sums.memory_bytes),
                 disk_mib: footprint.mean_mib(sums.disk_bytes),
-                descriptors: usage::descriptors(id)? as f64,
+                descriptors: usage::descriptors(id, &node.directory)?,
                 cpu_percent: 100.0 * used.div_duration_f64(now() - footprint.start),
             });
         }
@@ -116,8 +116,11 @@ impl fmt::Display for Window {
         write!(out, "{:>10}{:>8}{:>9.1}", self.requests, self.failed, self.p99_ms)?;
         self.nodes.iter().try_for_each(|node| write!(out, "{:>7.1}", node.memory_mib))?;
         self.nodes.iter().try_for_each(|node| write!(out, "{:>7.1}", node.disk_mib))?;
-        write!(out, " ")?;
-        self.nodes.iter().try_for_each(|node| write!(out, "{:>5}", node.descriptors))?;
+        let kinds: [fn(Descriptors) -> usize; 3] = [|all| all.sockets, |all| all.data_files, |all| all.others];
+        for kind in kinds {
+            write!(out, " ")?;
+            self.nodes.iter().try_for_each(|node| write!(out, "{:>5}", kind(node.descriptors)))?;
+        }
         write!(out, " ")?;
         self.nodes.iter().try_for_each(|node| write!(out, "{:>5.0}", node.cpu_percent))?;
         write!(out, "{:>7}", self.load)
@@ -137,7 +140,13 @@ pub(super) fn series(windows: &[Window]) -> Vec<Series> {
         all.extend([
             series(format!("memory of {name}, MiB"), MEMORY, &|window| window.nodes[node].memory_mib),
             series(format!("disk use of {name}, MiB"), DISK, &|window| window.nodes[node].disk_mib),
-            series(format!("file descriptors of {name}"), DESCRIPTORS, &|window| window.nodes[node].descriptors),
+            series(format!("sockets of {name}"), DESCRIPTORS, &|window| window.nodes[node].descriptors.sockets as f64),
+            series(format!("open data files of {name}"), DATA_FILES, &|window| {
+                window.nodes[node].descriptors.data_files as f64
+            }),
+            series(format!("other descriptors of {name}"), DESCRIPTORS, &|window| {
+                window.nodes[node].descriptors.others as f64
+            }),
             series(format!("CPU use of {name}, %"), CPU, &|window| window.nodes[node].cpu_percent),
         ]);
     }
