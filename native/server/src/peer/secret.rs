@@ -114,8 +114,10 @@ impl Reload for Current {
     fn reload(&self) -> Result<Option<String>, String> {
         match read(&self.path) {
             Ok(fresh) => Ok(self.replace(fresh).then(|| "the cluster secret has changed".into())),
-            Err(error @ SecretError::Unreadable { .. }) => Err(reload::unchanged(error)),
-            Err(error @ SecretError::Length { .. }) => {
+            Err(ref error @ SecretError::Unreadable { ref source, .. }) if !reload::is_withdrawn(source) => {
+                Err(reload::unchanged(error))
+            }
+            Err(error) => {
                 self.replace(Vec::new());
                 Err(format!("{error}; no peer is accepted until then"))
             }

@@ -1,6 +1,7 @@
 //! Reloading files while the node runs: when they change, and on request.
 
 use std::fmt::Display;
+use std::io::{self, ErrorKind};
 use std::sync::{Arc, Mutex, PoisonError, Weak};
 use std::time::Duration;
 
@@ -70,6 +71,13 @@ pub(crate) async fn follow(read: Weak<impl Reload>) {
             Err(_) => {}
         }
     }
+}
+
+/// Returns true if a file of credentials that cannot be read must grant nothing. Its operator has deleted it, or replaced
+/// it with one that the node may not read, perhaps to revoke something. Other errors, such as a lack of file descriptors,
+/// say nothing about the file, and clients could provoke them.
+pub(crate) fn is_withdrawn(error: &io::Error) -> bool {
+    matches!(error.kind(), ErrorKind::NotFound | ErrorKind::PermissionDenied)
 }
 
 /// Describes a problem that has left the previous state in effect.

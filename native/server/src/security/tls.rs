@@ -56,9 +56,12 @@ impl TlsFiles {
         self.authority.as_deref().map(|path| certificates(path, "a CA (--tls-ca)")).transpose()
     }
 
-    /// Returns the authorities before the first damage in their file, or `None` if that cannot be read.
+    /// Returns the authorities before the first damage in their file, or `None` if its content is unknown.
     fn intact_authorities(&self) -> Option<Vec<CertificateDer<'static>>> {
-        let content = fs::read(self.authority.as_ref()?).ok()?;
+        let content = match fs::read(self.authority.as_ref()?) {
+            Err(error) if reload::is_withdrawn(&error) => Vec::new(),
+            content => content.ok()?,
+        };
         let (text, ..) = UTF_8.decode(&content);
         Some(CertificateDer::pem_slice_iter(text.as_bytes()).map_while(Result::ok).collect())
     }

@@ -249,6 +249,10 @@ fn expiry_and_key_removal_end_streams_and_connections_without_a_restart() {
     issuer.publish(&["next"]);
     wait_until("it is corrected", || send(&node, new, "GET", "/api/v1/whoami").status == 200);
 
+    assert!(is_revoked_after(new, &|| fs::remove_file(node.flag("--jwt-keys-file")).expect("removes")));
+    issuer.publish(&["next"]);
+    wait_until("it has returned", || send(&node, new, "GET", "/api/v1/whoami").status == 200);
+
     assert!(is_revoked_after(new, &|| drop(issuer.publish(&[]))), "no usable key is left");
 
     // On a busy machine a token may expire before it is used, so later ones last longer.

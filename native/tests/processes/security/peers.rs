@@ -177,7 +177,8 @@ fn no_credential_disables_another() {
 
 #[test]
 fn a_running_member_is_cut_off_once_the_others_no_longer_list_its_secret_or_its_ca() {
-    for (credentials, is_emptied) in [(&[Secret], false), (&[Tls], false), (&[Secret], true), (&[Tls], true)] {
+    let edits = ["replaced", "emptied", "deleted"];
+    for (credentials, edit) in [&[Secret], &[Tls]].into_iter().flat_map(|kind| edits.map(|edit| (kind, edit))) {
         let directory = tempfile::tempdir().expect("a directory");
         let root = directory.path();
         let [first, second] = ["first", "second"].map(|name| Files::generate(root, name));
@@ -185,11 +186,11 @@ fn a_running_member_is_cut_off_once_the_others_no_longer_list_its_secret_or_its_
         let seeds = [nodes[0].node.address()];
         nodes.iter_mut().for_each(|one| one.node.start(&seeds));
         nodes.iter().for_each(|one| one.wait_alive(3));
-        if is_emptied {
-            let flag = credentials[0].flags().last().expect("it has a file");
-            fs::write(nodes[2].node.flag(flag), "").expect("truncates");
-        } else {
-            nodes[..2].iter().for_each(|one| one.files.take(credentials[0], &second));
+        let file = nodes[2].node.flag(credentials[0].flags().last().expect("it has a file"));
+        match edit {
+            "replaced" => nodes[..2].iter().for_each(|one| one.files.take(credentials[0], &second)),
+            "emptied" => fs::write(file, "").expect("truncates"),
+            _ => fs::remove_file(file).expect("removes"),
         }
         nodes[..2].iter().for_each(|one| one.wait_alive(2));
     }

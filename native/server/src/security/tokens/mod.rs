@@ -236,7 +236,13 @@ impl TokenChanges {
 
 impl Reload for Tokens {
     fn reload(&self) -> Result<Option<String>, String> {
-        let (fresh, problem) = file::read(&self.path).map_err(reload::unchanged)?;
+        let (fresh, problem) = match file::read(&self.path) {
+            Ok(read) => read,
+            Err(ref error @ TokensError::Unreadable { ref source, .. }) if !reload::is_withdrawn(source) => {
+                return Err(reload::unchanged(error));
+            }
+            Err(error) => (Listed::default(), Some(error)),
+        };
         let count = fresh.tokens.len();
         let lacks_keys = self.jwt.is_none() && !fresh.rules.is_empty();
         let is_changed = **self.listed.borrow() != fresh;

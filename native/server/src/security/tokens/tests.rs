@@ -142,10 +142,14 @@ async fn after_a_reload_exactly_the_valid_lines_count_and_no_damage_yields_a_joi
 }
 
 #[tokio::test]
-async fn an_unreadable_file_changes_nothing() {
-    let (_directory, path) = file("read cccccccccccccccc");
+async fn a_deleted_file_grants_nothing_until_it_returns() {
+    let (_directory, path) = file("admin cccccccccccccccc");
     let tokens = watch(path.clone()).expect("good");
-    fs::remove_file(path).expect("removes");
+    fs::remove_file(&path).expect("removes");
     tokens.reload().expect_err("it is reported");
-    assert_eq!(role(&tokens, "cccccccccccccccc"), Some(Role::Read));
+    assert_eq!(role(&tokens, "cccccccccccccccc"), None);
+    assert!(tokens.join_keys().is_empty());
+    fs::write(&path, "admin cccccccccccccccc").expect("writes");
+    tokens.reload().expect("good");
+    assert_eq!(role(&tokens, "cccccccccccccccc"), Some(Role::Admin));
 }

@@ -3,9 +3,9 @@
 mod claims;
 mod keys;
 
-use std::fs;
 use std::sync::Arc;
 use std::time::Duration;
+use std::{fs, io};
 
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
@@ -47,7 +47,7 @@ impl Jwt {
     /// Loads the keys, and reloads them on change until the result is dropped. Must be called inside a tokio runtime.
     pub(crate) fn watch(settings: JwtSettings) -> Result<Arc<Self>, String> {
         let jwt = Self { settings, set: watch::Sender::default(), verified: Cache::new(VERIFIED_MAX) };
-        let set = jwt.parse(&jwt.read()?)?;
+        let set = jwt.parse(fs::read(&jwt.settings.keys_file))?;
         if set.keys.is_empty() {
             let lack = "it has no signature key for RS256, ES256 or EdDSA: add the issuer's public key";
             return Err(jwt.invalid_file(set.skipped.first().map_or(lack, String::as_str)));
@@ -58,12 +58,9 @@ impl Jwt {
         Ok(jwt)
     }
 
-    fn read(&self) -> Result<Vec<u8>, String> {
-        fs::read(&self.settings.keys_file).map_err(|error| self.invalid_file(&error.to_string()))
-    }
-
-    fn parse(&self, content: &[u8]) -> Result<KeySet, String> {
-        let text = text::decode(content).map_err(|error| error.to_string());
+    fn parse(&self, content: io::Result<Vec<u8>>) -> Result<KeySet, String> {
+        let content = content.map_err(|error| self.invalid_file(&error.to_string()))?;
+        let text = text::decode(&content).map_err(|error| error.to_string());
         text.and_then(|text| keys::parse(&text)).map_err(|reason| self.invalid_file(&reason))
     }
 
@@ -139,8 +136,13 @@ impl Jwt {
 
 impl Reload for Jwt {
     fn reload(&self) -> Result<Option<String>, String> {
-        let content = self.read().map_err(reload::unchanged)?;
-        match self.parse(&content) {
+        let content = match fs::read(&self.settings.keys_file) {
+            Err(error) if !reload::is_withdrawn(&error) => {
+                return Err(reload::unchanged(self.invalid_file(&error.to_string())));
+            }
+            content => content,
+        };
+        match self.parse(content) {
             Ok(set) => {
                 let change = format!("reloaded the JWT keys file: {} keys", set.keys.len());
                 Ok(self.replace(set).then_some(change))
