@@ -24,8 +24,15 @@ const BLOCKS: [(&str, Part, Option<&str>); 7] = [
     ("engines", Part::Engines, None),
     ("leaders", Part::Leaders, None),
 ];
-/// The rows that the README repeats.
-const HEADLINE: [&str; 4] = ["eventual writes", "eventual reads", "strong writes", "strong reads"];
+/// The rows that the README repeats: the name of each, its name there, and the store that was its baseline.
+const HEADLINE: [(&str, &str, Option<&str>); 6] = [
+    ("eventual writes", "eventual writes", None),
+    ("eventual reads", "eventual reads", None),
+    ("strong writes", "strong writes", Some("etcd")),
+    ("strong reads", "strong reads", Some("etcd")),
+    ("SET, against Valkey with WAIT 1", "strong `SET`", Some("Valkey, with fsync and `WAIT 1`")),
+    ("GET", "strong `GET`", Some("Valkey, from one node")),
+];
 
 pub(super) fn run(
     root: &Path,
@@ -49,9 +56,7 @@ pub(super) fn run(
         blocks.push((name, text));
         all_rows.append(&mut run.rows);
     }
-    let find = |what| all_rows.iter().find(|row| row.what == what).cloned().with_context(|| format!("no row `{what}`"));
-    let headline = HEADLINE.into_iter().map(find).collect::<Result<Vec<_>>>()?;
-    for (file, blocks) in [(PAGE, blocks), (README, vec![("headline", markdown(&headline, None, &[]))])] {
+    for (file, blocks) in [(PAGE, blocks), (README, vec![("headline", headline(&all_rows)?)])] {
         let path = root.join(file);
         fs::write(&path, updated(&path, &blocks)?).with_context(|| format!("cannot write {file}"))?;
         println!("updated {file}");
@@ -81,6 +86,27 @@ fn describe(binary: &Path, options: &Options) -> Result<String> {
         options.length,
         valkey.split(' ').next().unwrap_or_default(),
     ))
+}
+
+/// Formats the README's table.
+fn headline(rows: &[Row]) -> Result<String> {
+    let mut lines = vec![
+        "| load | ops/s | p99 (ms) | compared with | its ops/s | its p99 (ms) |".to_owned(),
+        "| --- | ---: | ---: | --- | ---: | ---: |".to_owned(),
+    ];
+    for (what, name, store) in HEADLINE {
+        let row = rows.iter().find(|row| row.what == what).with_context(|| format!("no row `{what}`"))?;
+        let [speed, _, p99, _] = row.cells();
+        let other = match store {
+            Some(store) => {
+                let [speed, _, p99, _] = Row { rounds: row.baseline.clone(), ..row.clone() }.cells();
+                format!("{store} | {speed} | {p99} |")
+            }
+            None => "| | |".to_owned(),
+        };
+        lines.push(format!("| {name} | {speed} | {p99} | {other}"));
+    }
+    Ok(lines.join("\n"))
 }
 
 /// Formats a table, and a list of failures and remarks. A baseline appears as columns of ratios, without its own rows.
