@@ -4,4 +4,4 @@ kind: Component
 images:
   - name: quorate
     newName: quorate
-    newTag: 0.3.0
+    newTag: 0.4.0
