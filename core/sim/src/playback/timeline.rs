@@ -20,6 +20,8 @@ const HIDDEN_WEIGHT_MAX: usize = 4_000;
 const WEIGHT_MIN: usize = 25;
 const WEIGHT_OF_NODE: usize = 40;
 const WEIGHT_OF_FIVE_WRITES: usize = 4;
+/// Snapshots share the records of recent requests, unless a workload replaces them all between two snapshots.
+const WEIGHT_OF_WORKLOAD: usize = 450;
 /// The number of snapshots that are kept regardless of their weight.
 const SNAPSHOTS_MIN: usize = 8;
 /// The minimum distance between two snapshots, in simulation steps. Replaying it takes a browser about ten
@@ -53,7 +55,10 @@ impl Snapshot {
 }
 
 fn weight_of(world: &World) -> usize {
-    WEIGHT_MIN + WEIGHT_OF_NODE * world.cluster.hosts().count() + WEIGHT_OF_FIVE_WRITES * world.remembered_writes() / 5
+    let nodes = WEIGHT_OF_NODE * world.cluster.hosts().count();
+    let writes = WEIGHT_OF_FIVE_WRITES * world.remembered_writes() / 5;
+    let requests = if world.workload().is_some() { WEIGHT_OF_WORKLOAD } else { 0 };
+    WEIGHT_MIN + nodes + writes + requests
 }
 
 /// A run, and the current time in it.
