@@ -1,5 +1,6 @@
 //! Tests of peer connections over loopback sockets.
 
+use std::path::PathBuf;
 use std::time::Duration;
 
 use axum::Router;
@@ -56,6 +57,18 @@ struct TestNode {
     refusals: mpsc::Receiver<String>,
 }
 
+/// Writes a file that lasts as long as the test's runtime, because a node reloads its credentials.
+fn file(content: &str) -> PathBuf {
+    let file = tempfile::NamedTempFile::new().expect("a file");
+    std::fs::write(&file, content).expect("writes");
+    let path = file.path().to_owned();
+    tokio::spawn(async move {
+        let _file = file;
+        std::future::pending::<()>().await;
+    });
+    path
+}
+
 impl TestNode {
     async fn start(name: &str, cluster: &str) -> Self {
         Self::with_secret(name, cluster, None).await
@@ -73,10 +86,8 @@ impl TestNode {
 
     /// Starts a node with this tokens file, unless it is empty, in a cluster at version `needed`.
     async fn with_tokens(name: &str, lines: &str, needed: ClusterVersion) -> Self {
-        let file = tempfile::NamedTempFile::new().expect("a file");
-        std::fs::write(&file, lines).expect("writes");
         let tokens =
-            (!lines.is_empty()).then(|| Tokens::watch(file.path().into(), None, Revocations::default()).expect("good"));
+            (!lines.is_empty()).then(|| Tokens::watch(file(lines), None, Revocations::default()).expect("good"));
         let node = Self::with_credentials(name, "c", None, tokens).await;
         node.peers.set_needed(needed);
         node
@@ -101,11 +112,7 @@ impl TestNode {
             address: address.clone(),
             instance: listener.local_addr().expect("bound").port().into(),
         };
-        let secret = secret.map(|secret| {
-            let file = tempfile::NamedTempFile::new().expect("a file");
-            std::fs::write(&file, secret).expect("writes");
-            Secret::watch(file.path().into(), Revocations::default()).expect("good")
-        });
+        let secret = secret.map(|secret| Secret::watch(file(secret), Revocations::default()).expect("good"));
         let (messages_in, messages) = mpsc::channel(1_000);
         let (refusals_in, refusals) = mpsc::channel(1_000);
         let collector = Collector { messages: messages_in, refusals: refusals_in, reported: Mutex::default() };
@@ -372,9 +379,7 @@ async fn only_the_previous_release_needs_no_token_as_a_known_peer_with_a_secret_
         (secret, newest, oldest, "member", false),
         (None, oldest, oldest, "member", false),
     ] {
-        let file = tempfile::NamedTempFile::new().expect("a file");
-        std::fs::write(&file, ADMIN).expect("writes");
-        let tokens = Tokens::watch(file.path().into(), None, Revocations::default()).expect("good");
+        let tokens = Tokens::watch(file(ADMIN), None, Revocations::default()).expect("good");
         let node = TestNode::with_credentials("a", "c", secret, Some(tokens)).await;
         node.peers.set_needed(needed);
         node.peers.set_trusted([("member".parse().expect("good"), "m:1".parse().expect("good"))].into());
