@@ -102,7 +102,7 @@ impl Checker {
         let strict_order = (is_strict && self.overlapping()).then(|| self.oracle.acknowledgements());
         let written_after = if is_retry { Time::ZERO } else { open.began };
         let expiry = success.set.expires_at().filter(|_| !is_retry);
-        let region = quorum_region(cluster, open);
+        let region = self.write_quorum_region(cluster, open, success);
         let mut routings = cluster.hosts.iter().filter_map(|host| host.shards().iter().find_map(Shard::routing));
         let is_dated = routings.all(|routing| routing.rings.layout().cluster_version() >= ClusterVersion::KEPT_WRITES);
         let acknowledgement = Acknowledgement {

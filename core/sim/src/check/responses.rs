@@ -206,6 +206,15 @@ impl Checker {
             .or_else(|| self.oracle.last_in(key, &seen, named).filter(is_recent))
     }
 
+    /// Returns the region in which a write can have a full quorum, or `None` for all. With a smaller `w`, the owners of
+    /// its own region may still have responded, but the reply does not list those of the others.
+    pub(super) fn write_quorum_region(&self, cluster: &Cluster, open: &Attempt, success: &Success) -> Option<RegionId> {
+        match self.replications.full_write_quorum(open.call.options.quorum, success) {
+            Some(_) => quorum_region(cluster, open),
+            None => Some(cluster.region_of(cluster.host_name(open.host))),
+        }
+    }
+
     /// Records an acknowledged write, and the stores that must keep it.
     fn note_write(&mut self, cluster: &Cluster, token: Token, open: &Attempt, success: &Success) {
         let (now, key) = (cluster.now, open.call.key());
@@ -237,7 +246,7 @@ impl Checker {
         self.oracle.acknowledge(now, key, dot, open.call.value().as_ref(), strict);
         let full_w = self.replications.full_write_quorum(open.call.options.quorum, success);
         let strict_w = if open.call.options.strict { full_w } else { None };
-        self.oracle.note_quorum(key, quorum_region(cluster, open), strict_w);
+        self.oracle.note_quorum(key, self.write_quorum_region(cluster, open, success), strict_w);
         self.replacements.acknowledge(key, token, dot);
         self.check_context(cluster, key, success, |other| other == dot);
         if self.crdts.has(key) {
