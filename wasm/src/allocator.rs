@@ -1,5 +1,5 @@
-//! The global allocator of the package and the Worker. The simulator makes many small allocations, which talc serves
-//! faster than the default allocator.
+//! The global allocator of the package. The simulator makes many small allocations, which talc serves faster than the
+//! default allocator. The web UI keeps that one, because its snapshots would fragment talc's heap.
 
 #[cfg(target_family = "wasm")]
 #[global_allocator]

@@ -1,9 +1,6 @@
 //! A simulator in a Web Worker. It runs the simulation off the main thread, so that the UI never blocks on it. Commands
 //! and updates are exchanged as transferred byte buffers. All logic is in the `Simulator` that each binary names.
 
-#[path = "../../../../wasm/src/allocator.rs"]
-mod allocator;
-
 use std::cell::RefCell;
 use std::rc::Rc;
 use std::time::Duration;
