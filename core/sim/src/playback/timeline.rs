@@ -21,7 +21,7 @@ const WEIGHT_MIN: usize = 25;
 const WEIGHT_OF_NODE: usize = 40;
 const WEIGHT_OF_FIVE_WRITES: usize = 4;
 /// Snapshots share the records of recent requests, unless a workload replaces them all between two snapshots.
-const WEIGHT_OF_WORKLOAD: usize = 450;
+const WEIGHT_OF_WORKLOAD: usize = 200;
 /// The number of snapshots that are kept regardless of their weight.
 const SNAPSHOTS_MIN: usize = 8;
 /// The minimum distance between two snapshots, in simulation steps. Replaying it takes a browser about ten
