@@ -24,10 +24,12 @@ const CHANGES = 45;
 const DESK = { viewport: { width: 1440, height: 900 }, everyFrame: true };
 const PHONE = { viewport: { width: 360, height: 780 }, hasTouch: true, isMobile: true, everyFrame: true };
 const PHONE_VISITS = 5;
-/** What a visitor sees while the modules load. The wait for those follows from their size. */
-const FIRST_SIGHTS = [
-  { what: "the start page's first picture", fragment: "", selector: ".first-picture .machine" },
-  { what: "something to read in the playground", fragment: "#sandbox", selector: ".shell h2:visible, .app main" },
+/** What a new visitor waits for, and for how many seconds at most. */
+const SIGHTS = [
+  { what: "the start page's first picture", fragment: "", selector: ".first-picture .machine", most: 1 },
+  { what: "there is something to read", fragment: "#sandbox", selector: ".shell h2:visible, .app main", most: 1 },
+  { what: "the page is drawn", fragment: "#sandbox", selector: ".app main", most: 3.5 },
+  { what: "the cluster runs", fragment: "#sandbox", selector: '.app[data-state="ready"]', most: 8.5 },
 ];
 
 const rows = [];
@@ -57,7 +59,7 @@ async function sizes(browser, { address, served }) {
 /** What a new visitor with a phone waits for. */
 async function phoneVisits(browser, names) {
   const { address, stop } = await servePhone(names);
-  for (const { what, fragment, selector } of FIRST_SIGHTS) {
+  for (const { what, fragment, selector, most } of SIGHTS) {
     const waits = [];
     for (let visit = 0; visit < PHONE_VISITS; visit += 1) {
       const { page, close } = await open(browser, PHONE);
@@ -67,7 +69,7 @@ async function phoneVisits(browser, names) {
       waits.push((Date.now() - began) / 1_000);
       await close();
     }
-    hold(`phone: ${what}, median`, median(waits), 1, "s");
+    hold(`phone: ${what}, median`, median(waits), most, "s");
   }
   await stop();
 }
