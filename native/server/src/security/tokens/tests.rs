@@ -142,6 +142,15 @@ async fn after_a_reload_exactly_the_valid_lines_count_and_no_damage_yields_a_joi
 }
 
 #[tokio::test]
+async fn any_other_read_error_changes_nothing() {
+    let (_directory, path) = file("read cccccccccccccccc");
+    let tokens = watch(path.clone()).expect("good");
+    fs::remove_file(&path).and_then(|()| fs::create_dir(&path)).expect("replaces");
+    tokens.reload().expect_err("it is reported");
+    assert_eq!(role(&tokens, "cccccccccccccccc"), Some(Role::Read));
+}
+
+#[tokio::test]
 async fn a_deleted_file_grants_nothing_until_it_returns() {
     let (_directory, path) = file("admin cccccccccccccccc");
     let tokens = watch(path.clone()).expect("good");
