@@ -93,6 +93,10 @@ impl ClockPolls {
         request: RequestId,
         wall: WallTime,
     ) {
+        // Other nodes are not polled, and report only if they see a skew. So their wrong clocks would shift the median.
+        if !context.routing().rings.layout().is_owner(from) {
+            return;
+        }
         let now = context.effects.now;
         let took = self.polls.iter().find(|(pending_id, _)| *pending_id == request).map(|(_, at)| now.since(*at));
         match took.filter(|took| *took <= ROUND_TRIP_MAX) {

@@ -122,6 +122,18 @@ fn a_node_with_a_skewed_clock_sets_no_expiry_time() {
     check(&mut cluster, "a", put(&key, "1"), "1");
 }
 
+/// The nodes of a region that has not been added yet are such nodes.
+#[test]
+fn the_clocks_of_nodes_outside_the_layout_do_not_count() {
+    let (mut cluster, key) = start(&["a", "b"]);
+    for stranger in ["c", "d", "e"] {
+        cluster.start(stranger, Disk::default());
+        set_clock(&mut cluster, stranger, DAY_MS);
+    }
+    cluster.run(2_000);
+    check(&mut cluster, "a", with_ttl(600, put(&key, "1")), "1");
+}
+
 #[test]
 fn a_node_whose_clock_is_far_off_reads_by_the_median() {
     for (ahead_ms, ttl_s, expected) in [(DAY_MS, 3_600, "1"), (-900_000, 1, "absent")] {
