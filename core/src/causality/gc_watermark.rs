@@ -103,13 +103,6 @@ impl GcWatermark {
         });
         true
     }
-
-    /// Returns the pointwise minimum of the two watermarks.
-    #[must_use]
-    pub(crate) fn meet(&self, other: &Self) -> Self {
-        let both = self.upto.iter().map(|(&actor, &upto)| (actor, upto.min(other.get(actor))));
-        Self { upto: both.filter(|(_, upto)| *upto > 0).collect() }
-    }
 }
 
 impl From<GcWatermark> for Vec<(ActorId, u64)> {
@@ -169,7 +162,6 @@ mod tests {
             let mut raised = one.clone();
             prop_assert_eq!(raised.raise(&other), !one.descends(&other));
             prop_assert_eq!(below(&raised), &of_one | &of_other);
-            prop_assert_eq!(below(&one.meet(&other)), &of_one & &of_other);
             prop_assert_eq!(one.descends(&other), of_other.is_subset(&of_one));
             let wire = postcard::to_allocvec(&one).expect("serializes");
             prop_assert_eq!(postcard::from_bytes::<GcWatermark>(&wire).expect("parses"), one);

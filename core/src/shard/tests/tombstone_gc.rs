@@ -242,6 +242,27 @@ fn a_restored_store_resurrects_no_version_below_the_watermark_of_the_others() {
     assert_eq!(dot.actor, ActorId(9));
 }
 
+/// A source that has collected a key has no tombstone to send, so only its watermark protects the new store.
+#[test]
+fn a_new_store_adopts_the_highest_watermark_of_its_sources() {
+    let mut shards = Shards::new();
+    shards.write("a", delete(&key()));
+    shards.hold = |_, message| {
+        use TombstoneGcMessage::{RaisedTo, WantedSince};
+        matches!(message, ShardMessage::Collection(RaisedTo { .. } | WantedSince { .. }))
+    };
+    shards.run(Duration::from_secs(5));
+    let watermark = |shards: &Shards, name: &str| shards.shards[&node(name)].gc_watermark(slice());
+    let (behind, ahead): (Vec<&str>, Vec<&str>) =
+        ["a", "b", "c"].iter().partition(|name| watermark(&shards, name).is_empty());
+    assert_eq!((behind.len(), ahead.len()), (2, 1), "only the leader has the watermark");
+    shards.hold = |_, message| matches!(message, ShardMessage::Collection(_));
+    shards.start(&node(behind[0]), ActorId(9), MemoryStore::default());
+    shards.run(Duration::from_secs(3));
+    assert!(shards.shards[&node(behind[0])].context.is_synced_under_newest(slice()));
+    assert_eq!(watermark(&shards, behind[0]), watermark(&shards, ahead[0]));
+}
+
 /// A hint may hold any write, so no watermark is agreed while a member has one.
 #[test]
 fn a_pending_hint_blocks_garbage_collection() {

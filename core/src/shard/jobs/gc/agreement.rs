@@ -63,7 +63,7 @@
 //! - A restored store has a new actor (`node::local_store`). It has lost its watermark, its seal and what it had seen,
 //!   so it is not synced, and no agreement completes until it is. It pulls pages, each carrying the watermark of its
 //!   source, which is synced and owns the same arcs. A version below that watermark that is not live on the source is
-//!   dead (`drop_dead_versions` in `transfer`). Once it is synced, the store gets a watermark again: the lowest among
+//!   dead (`drop_dead_versions` in `transfer`). Once it is synced, the store gets a watermark again: the highest among
 //!   its sources.
 //! - A new owner does the same. It may already have a watermark from other arcs of the slice, in which case it accepts
 //!   nothing from a source that has not reached that watermark. Its watermark does not apply to an arc until it has

@@ -66,8 +66,8 @@ struct Pull {
     /// The layout since which this store has held every position that the node has owned continuously.
     since: Option<LayoutId>,
     progress: Progress,
-    /// The watermark of each source, as of its first page.
-    watermarks: SortedMap<NodeId, GcWatermark>,
+    /// The highest watermark of any synced source.
+    watermark: GcWatermark,
     /// The current source and the id of the pending request.
     pending_request: Option<(NodeId, RequestId)>,
     /// The time of the pending request, until its response arrives.
@@ -260,19 +260,12 @@ impl Pulls {
         }
     }
 
-    /// Returns the marks with the watermark that this store may adopt once it has its sources' objects, or `None` if
-    /// nothing changes. That watermark is the lowest that any source had at its first page.
+    /// Returns the marks with the sources' watermark, or `None` if nothing changes. A lower one would not do: a source
+    /// has removed the tombstones below its own, so nothing else keeps the versions that they replaced from returning.
     fn marks_of_sources<S: Storage>(&self, context: &Context<S>, slice: Slice) -> Option<Marks> {
         let pull = self.by_slice.get(&slice)?;
-        let mut watermarks = pull
-            .watermarks
-            .iter()
-            .filter(|(source, _)| pull.progress.has_sent(PullScope::Synced, source))
-            .map(|(_, watermark)| watermark);
-        let first = watermarks.next()?.clone();
-        let lowest = watermarks.fold(first, |lowest, watermark| lowest.meet(watermark));
         let mut marks = context.marks(slice);
-        if !marks.watermark.raise(&lowest) {
+        if !marks.watermark.raise(&pull.watermark) {
             return None;
         }
         marks.sealed.raise(&marks.watermark);
@@ -385,7 +378,7 @@ impl Pulls {
         };
         let Some(pull) = self.by_slice.get_mut(&slice) else { return };
         if is_synced {
-            pull.watermarks.entry(from.clone()).or_insert(page.floor);
+            pull.watermark.raise(&page.floor);
         }
         pull.objects += u64::try_from(page.objects.len()).expect("a page is short");
         pull.corrupt |= page.is_incomplete;
