@@ -7,7 +7,7 @@ use core::time::Duration;
 
 use super::quorum::{Reach, Requirements, Round, RoundKind};
 use super::retry::Retry;
-use crate::causality::{ClientContext, Content, Dot, FreshDot, SiblingSet, VersionVector};
+use crate::causality::{ClientContext, Content, Dot, FreshDot, SiblingSet, Timestamp, VersionVector};
 use crate::change::Changed;
 use crate::config::Replication;
 use crate::error::{FallbackNode, RequestError};
@@ -53,6 +53,8 @@ pub(super) struct Coordination {
     /// Set if an owner has sealed the write's first dot. The second dot then replaces the first one and everything that
     /// it replaced.
     pub(super) replacing: Option<VersionVector>,
+    /// Set if a put or delete has had to renew its lease after its read.
+    pub(super) before_renewal: Option<Box<BeforeRenewal>>,
     /// Set from when the write is proposed until it is accepted or widened.
     pub(super) proposal: Option<Box<Proposal>>,
     /// True if the write replaces more than its proposal did.
@@ -204,6 +206,15 @@ pub(super) struct Renewing {
     pub(super) due: Time,
 }
 
+/// The moment as of which a renewed write takes effect. A renewal proves only that the client was waiting when it was
+/// requested: whatever has been written since may be that client's next write.
+#[derive(Clone, Debug)]
+pub(super) struct BeforeRenewal {
+    /// The context of the local replica.
+    pub(super) held: VersionVector,
+    pub(super) timestamp: Timestamp,
+}
+
 /// The state of a forwarded request.
 #[derive(Clone, Debug)]
 pub(super) struct Forwarded {
@@ -258,6 +269,7 @@ impl Coordination {
             due: deadline,
             stage: Stage::Queued,
             replacing: None,
+            before_renewal: None,
             proposal: None,
             is_widened: false,
             has_late_owners: false,

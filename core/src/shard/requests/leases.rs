@@ -6,7 +6,7 @@ use core::time::Duration;
 use core::{iter, mem};
 
 use super::Requests;
-use super::coordination::{CombinedWrite, Coordination, Origin, Purpose, Renewing, Stage};
+use super::coordination::{BeforeRenewal, CombinedWrite, Coordination, Origin, Purpose, Renewing, Stage};
 use super::coordinator::Coordinator;
 use crate::causality::{SiblingSet, VersionVector};
 use crate::error::RequestError;
@@ -14,6 +14,7 @@ use crate::id::{NodeId, RequestId, Token};
 use crate::lease::{Lease, RENEWAL_RETRY, Renewal};
 use crate::message::ShardMessage;
 use crate::planted::planted;
+use crate::request::Operation;
 use crate::shard::store::Context;
 use crate::storage::Storage;
 use crate::time::Time;
@@ -96,9 +97,23 @@ impl<S: Storage> Coordinator<'_, S> {
 
     /// Suspends a write until its leases are renewed. `seen` is the result of its read.
     pub(super) fn begin_renewing(&mut self, seen: Option<SiblingSet>) {
+        if self.operation.before_renewal.is_none() {
+            self.operation.before_renewal = self.before_renewal(seen.as_ref());
+        }
         let renewing = Renewing { seen, held: self.held(), repeats: REPEATS_MAX, due: self.context.effects.now };
         self.enter(Stage::Renewing(Box::new(renewing)));
         self.renew_leases();
+    }
+
+    /// Returns `None` for a change, which is applied to the current state of the key.
+    fn before_renewal(&mut self, seen: Option<&SiblingSet>) -> Option<Box<BeforeRenewal>> {
+        let Operation::Write { value, .. } = &self.operation.request.operation else { return None };
+        let value = value.clone();
+        let held = self.context.peek(&self.operation.request.key).unwrap_or_default();
+        for set in iter::once(&held).chain(seen) {
+            self.observe_timestamps(set);
+        }
+        Some(Box::new(BeforeRenewal { held: held.context().clone(), timestamp: self.timestamp(&value) }))
     }
 
     fn held(&self) -> VersionVector {

@@ -127,7 +127,14 @@ impl<S: Storage> Coordinator<'_, S> {
         let value = value.clone();
         let request = request_key.map(|idempotency_key| IdempotencyKey::new(idempotency_key, replaces));
         self.observe_timestamps(set);
-        let mut timestamp = self.timestamp(&value);
+        let mut timestamp = match &mut self.operation.before_renewal {
+            Some(before) => {
+                // Combined puts follow each other.
+                before.timestamp = before.timestamp.next();
+                before.timestamp
+            }
+            None => self.timestamp(&value),
+        };
         let expired_at = self.operation.context.as_ref().and_then(|context| context.expired_at);
         if set.has_parts() || expired_at.is_some() {
             // With a clock that is behind, the value would seem to overlap an expired counter, and extend it.
@@ -288,6 +295,9 @@ impl<S: Storage> Coordinator<'_, S> {
     ) -> VersionVector {
         let at = self.position();
         let key = &self.operation.request.key;
+        // The read has ignored this store, but the write is added to its versions, and must not keep them as siblings.
+        let was_ignored =
+            replacing.is_none() && self.operation.context.is_none() && seen.is_some() && self.may_hold_dead_versions();
         let mut replaces = match (replacing, &self.operation.context, seen) {
             (Some(replacing), ..) => replacing,
             (None, Some(context), _) => {
@@ -296,9 +306,6 @@ impl<S: Storage> Coordinator<'_, S> {
                 self.context.issuer(at.slice()).clamp(&mut context);
                 context
             }
-            // The read has ignored this store, but the write is added to its versions, and must not keep them as
-            // siblings.
-            (None, None, Some(_)) if self.may_hold_dead_versions() => set.context().clone(),
             (None, None, Some(seen)) => seen.context().clone(),
             (None, None, None) => VersionVector::default(),
         };
@@ -307,9 +314,12 @@ impl<S: Storage> Coordinator<'_, S> {
         if let Some(proposal) = &self.operation.proposal {
             replaces.merge(&proposal.replaces);
         }
-        if self.routing.config.strategies.of(key) == Strategy::Lww {
-            // The last writer replaces every local version, regardless of its context and the timestamps.
-            replaces.merge(set.context());
+        // The last writer replaces every local version, regardless of its context and the timestamps.
+        if was_ignored || self.routing.config.strategies.of(key) == Strategy::Lww {
+            match &self.operation.before_renewal {
+                Some(before) => replaces.merge(&before.held),
+                None => replaces.merge(set.context()),
+            };
         }
         if replaces.len() > limits::DOT_RANGES_GROWN {
             self.context.fold_context(at, set, &mut replaces);

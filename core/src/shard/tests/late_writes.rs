@@ -121,6 +121,39 @@ fn a_renewal_is_repeated_if_the_next_write_may_have_overtaken_it() {
     assert_eq!(run(&mut cluster, "b", &key, "get"), "2");
 }
 
+/// The client gives up just after the last renewal is granted. Its coordinator either has not received the next write,
+/// or has no renewal left to repeat because the key is hot.
+#[test]
+fn a_renewed_write_neither_replaces_nor_hides_one_that_overtook_its_renewal() {
+    for (late, is_hot) in [("put 1", false), ("put 1", true), ("delete", false), ("delete", true)] {
+        let (mut cluster, key) = with_strategy(&FIVE, Strategy::Lww);
+        skew(&mut cluster, 500);
+        cluster.loses = |message| matches!(message, ShardMessage::LeaseResponse { .. });
+        let token = cluster.request("d", parse(&key, late));
+        let overtake = |cluster: &mut Cluster, is_last: bool| {
+            cluster.run(20);
+            let mut sent = cluster.sent.iter().rev();
+            let granted = sent.find(|(.., message)| matches!(message, ShardMessage::LeaseResponse { .. }));
+            let (from, _, response) = granted.cloned().expect("the renewal is granted");
+            if is_last {
+                cluster.step("d", Input::Abandoned { token });
+            }
+            cluster.silent(if is_hot { &[] } else { &["a"] });
+            cluster.request("b", of(1, put(&key, "2")));
+            cluster.run(10);
+            cluster.silent(&[]);
+            cluster.step("a", Input::Message { from, envelope: envelope(&key, response) });
+        };
+        if is_hot {
+            overtake(&mut cluster, false);
+            overtake(&mut cluster, false);
+        }
+        overtake(&mut cluster, true);
+        cluster.run(1_000);
+        assert_eq!(shown(&cluster.send_request("b", of(3, get(&key)))), "2", "{late}, hot: {is_hot}");
+    }
+}
+
 #[test]
 fn of_combined_changes_only_the_abandoned_ones_are_dropped() {
     for abandoned in 1..4 {
