@@ -16,7 +16,6 @@ use super::checker::Checker;
 use super::clocks::RIGHT_WITHIN;
 use super::exemption::Exemption;
 use super::invariant::Invariant;
-use super::responses::quorum_region;
 use super::verdict::Violation;
 use crate::clients::Attempt;
 use crate::world::{Cluster, Host, HostIndex, true_wall};
@@ -138,8 +137,8 @@ impl Checker {
         // If the clocks of most owners are ahead, they may already have dropped the value. Such an owner counts as
         // having lost it.
         let owners = cluster.owners_of(open.call.key());
-        let is_local =
-            |host: &HostIndex| Some(cluster.region_of(cluster.host_name(*host))) == quorum_region(cluster, open);
+        let region = cluster.region_of(&success.coordinator);
+        let is_local = |host: &HostIndex| cluster.region_of(cluster.host_name(*host)) == region;
         let local = || (0..cluster.hosts.len()).filter(is_local);
         let is_passed = |dot: Dot, deadline: WallTime| {
             let written = self.oracle.minted_at(open.call.key(), dot).unwrap_or(Time::ZERO);
@@ -150,7 +149,7 @@ impl Checker {
             2 * ahead > owners.len()
                 // Most clocks of the cluster are ahead, so earlier owners may have dropped it.
                 || 2 * (0..cluster.hosts.len()).filter(|host| has_passed(*host)).count() > cluster.hosts.len()
-                // Most clocks are ahead in the only region that the read needs.
+                // Most clocks are ahead in the coordinator's region, whose median it uses even with `regions=all`.
                 || (ahead > 1 && 2 * ahead_locally > local().count())
                 // The only owner of that time dropped it, and the others have pulled it without its value.
                 || (written <= self.clocks.alone_until && deadline <= self.clocks.latest_alone)

@@ -75,6 +75,11 @@ impl Checker {
             if is_on(&owners) || cluster.hosts().any(|host| host.will_send(key, dot, region)) {
                 continue;
             }
+            // Its own region's rebalancing may miss a write with a small `w`. The former owners then hand it off.
+            let is_written_here = self.writers.get(&dot.actor).is_some_and(|host| members.contains(host));
+            if is_written_here && !self.oracle.is_strict(key, dot) && is_on(&former_owners) {
+                continue;
+            }
             let history = &self.regions;
             let written_at = self.oracle.minted_at(key, dot).unwrap_or_default();
             let had_no_outbox = history.added_at.get(&region) >= Some(&written_at)

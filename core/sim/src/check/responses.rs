@@ -58,13 +58,20 @@ impl Checker {
         let shown =
             ReadResult { key, set: &success.set, strict, region: quorum_region(cluster, open), before: open.before };
         let slice = Position::of(key).slice();
-        let exemptions = [(Exemption::SloppyQuorum, self.is_put_below_r(open))];
+        let exemptions = [
+            (Exemption::SloppyQuorum, self.is_put_below_r(open)),
+            (Exemption::RemovedNode, self.has_abandoned_responder(cluster, success)),
+        ];
         if let Some(missed) = self.oracle.check_read(cluster.now, shown, |dot| cluster.has_forgotten(slice, dot))
             && !self.excuses.excuse(key, &exemptions)
         {
             let detail = format!("a delete or a write with a TTL was acknowledged and left a value: {}", missed.detail);
             self.report([Violation { invariant: Invariant::DeletedStaysDeleted, detail, ..missed }]);
         }
+    }
+
+    fn has_abandoned_responder(&self, cluster: &Cluster, success: &Success) -> bool {
+        success.responders.successful.iter().any(|node| self.outages.is_abandoned(cluster, node))
     }
 
     /// Returns true for a put that has asked to be accepted by fewer owners than a read needs. It cannot see the others.
@@ -81,6 +88,7 @@ impl Checker {
         );
         let exemptions = [
             (Exemption::SloppyQuorum, !success.responders.fallbacks.is_empty() || self.is_put_below_r(open)),
+            (Exemption::RemovedNode, self.has_abandoned_responder(cluster, success)),
             (Exemption::Retry, self.is_earlier_attempt(cluster, open, success)),
         ];
         let (key, strict) = (open.call.key(), is_blind && self.overlapping());
@@ -152,7 +160,7 @@ impl Checker {
         let slice = Position::of(key).slice();
         let forgotten = |dot| cluster.has_forgotten(slice, dot);
         let is_sloppy = !self.replications.is_strict(open, success, |quorums| quorums.r.get());
-        let is_abandoned = success.responders.successful.iter().any(|node| self.outages.is_abandoned(cluster, node));
+        let is_abandoned = self.has_abandoned_responder(cluster, success);
         let strict = self.overlapping() && !is_sloppy && !is_abandoned;
         let read =
             ReadResult { key, set: &success.set, strict, region: quorum_region(cluster, open), before: open.before };
