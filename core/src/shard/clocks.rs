@@ -20,6 +20,8 @@ pub(super) const OFF_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The error detail for a clock-dependent request that arrives before any other member has reported its time.
 pub(super) const UNCHECKED: &str = "it has not compared its clock with those of the other members yet";
+/// The error detail for a listing that would show data which has expired by the other members' clocks.
+pub(super) const BEHIND: &str = "its clock may be behind those of the other members: correct it, or use another node";
 
 /// A wall-clock reading and the local monotonic time at which it was taken.
 #[derive(Clone, Copy, Debug, Default)]
@@ -197,6 +199,11 @@ impl Clocks {
         }
         let (global_low, global_high) = self.global_medians(now);
         (global_low.clamp(low, high), global_high.clamp(low, high))
+    }
+
+    /// Returns the latest time that half of this region's clocks show.
+    pub(super) fn upper_median(&self, now: Time) -> WallTime {
+        self.medians(now).1
     }
 
     fn global_medians(&self, now: Time) -> (WallTime, WallTime) {

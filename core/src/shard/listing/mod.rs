@@ -490,6 +490,13 @@ impl Listing {
             Verdict::Page { objects, .. } if depends_on_unchecked_clock(context, objects.values()) => {
                 timed_out.then(|| Err(ListError::NotReady { reason: String::from(clocks::UNCHECKED) }))
             }
+            // Unlike an expired value, an expired part of a CRDT has no expiry time by which the client could drop it.
+            Verdict::Page { objects, .. }
+                if self.request.detail == Detail::Values
+                    && objects.values().any(|object| context.may_lag_behind_expiry(&object.set, now)) =>
+            {
+                timed_out.then(|| Err(ListError::NotReady { reason: String::from(clocks::BEHIND) }))
+            }
             Verdict::Page { objects, upto } => {
                 let shown = |((_, key), object): ((Position, Key), _)| self.shown(context, now, key, object);
                 let found = objects.into_iter().filter_map(shown).collect();

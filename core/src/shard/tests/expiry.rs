@@ -1,5 +1,6 @@
 //! Tests of expiry: which clock sets the expiry time, which one checks it, and which requests are rejected.
 
+use super::changes::parse;
 use super::*;
 use crate::causality::Content;
 use crate::config::Replication;
@@ -249,6 +250,26 @@ fn one_clock_that_is_ahead_hides_no_value_from_a_list() {
                 assert_eq!(listed(&mut cluster, name, &key), whole, "at {name}, {ahead_ms} ms, {is_partitioned}");
             }
         }
+    }
+}
+
+/// A backup or a consumer of the feed would keep those members forever, because the set as a whole does not expire.
+#[test]
+fn a_clock_that_is_behind_lists_no_expired_members() {
+    for (case, down, wait_ms) in [("unchecked", &[][..], 0), ("outvoted", &[], 2_000), ("one of two", &["c"], 2_000)] {
+        let (mut cluster, key) = start(&["a", "b", "c"]);
+        for line in ["insert milk", "expire 1", "insert eggs"] {
+            cluster.send_request("b", parse(&key, line)).expect("it is written");
+            cluster.run(1_500);
+        }
+        let live = Ok(Vec::from([String::from(r#"["eggs"]"#)]));
+        cluster.down(down);
+        set_clock(&mut cluster, "a", -900_000);
+        cluster.run(wait_ms);
+        let shown = listed(&mut cluster, "a", &key);
+        assert!(matches!(shown, Err(ListError::NotReady { .. })), "{case}: {shown:?}");
+        set_clock(&mut cluster, "a", 0);
+        assert_eq!(listed(&mut cluster, "a", &key), live, "{case}");
     }
 }
 

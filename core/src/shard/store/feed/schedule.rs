@@ -43,6 +43,14 @@ impl<S: Storage> Context<S> {
         new.difference(&old).filter(is_pending).for_each(|at| batch.index(row(at), Some(Bytes::new())));
     }
 
+    /// Returns true if a part of a set is live at `now`, but may have expired by the other members' clocks. A lag within
+    /// [`SKEW`] does not count, because the expiry is logged that much later.
+    pub(in crate::shard) fn may_lag_behind_expiry(&self, set: &SiblingSet, now: WallTime) -> bool {
+        let Some(next) = set.partial_expiries().into_iter().find(|at| *at > now) else { return false };
+        let median = self.clocks.upper_median(self.effects.now);
+        self.is_clock_unchecked() || (next <= median && now.after(SKEW) < median)
+    }
+
     fn due_until(&self) -> WallTime {
         self.clocks.cautious(self.effects.now).before(SKEW)
     }
