@@ -145,6 +145,10 @@ pub(super) fn missing_for_catch_up(routing: &RoutingSnapshot, slice: Slice, prog
     // An owner that remains can serve once its region's reads have moved. Under the older cluster version, those wait for
     // this catch-up.
     let will_sync = |node: &NodeId| rings.layout().is_owner(node) && rings.layout().has_independent_regions();
+    // Leftovers cannot stand in for such an owner, and a request for them to a lost node would hold up the pull.
+    if missing.iter().any(|(scope, node)| *scope == PullScope::Synced && will_sync(node)) {
+        missing.retain(|(scope, _)| *scope != PullScope::Leftovers);
+    }
     settle_for_unsynced(missing, |node| progress.refused.contains(node) && !will_sync(node))
 }
 
