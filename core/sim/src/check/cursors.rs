@@ -70,6 +70,16 @@ impl CursorHazards {
                 }
             }
         }
+        for (before, after) in self.layouts_since(since).zip(self.layouts_since(since).skip(1)) {
+            for (node, role) in after.layout().roles_in(since.region) {
+                // Its log is read from the start, and may have been trimmed long ago.
+                let has_rejoined =
+                    !before.layout().is_owner(node) && before.layout().last_store(node) == Some(role.store);
+                if has_rejoined {
+                    gaps.entry(node).or_insert(1);
+                }
+            }
+        }
         for (at, node, fault) in &self.disk_faults {
             let may_drop_rows = match fault {
                 Fault::DiskLost | Fault::DiskRolledBack => *at >= since.at,

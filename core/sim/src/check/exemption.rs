@@ -34,6 +34,7 @@ exemptions! {
     RemovedNode, "removed_node", "consistency.md": "it may serve stale reads to the clients on its side";
     Retry, "retry", "consistency.md": "All attempts count as a single write.";
     LateDuplicate, "late_duplicate", "consistency.md": "A retry that is not recognised is a new write.";
+    OpenLease, "open_lease", "consistency.md": "A write may take effect for 100 ms after its node has read it";
     LastWriterWins, "last_writer_wins", "consistency.md":
         "of two concurrent writes, one is acknowledged but never seen";
     ClockSkew, "clock_skew", "consistency.md":

@@ -17,6 +17,7 @@ use quorate_core::id::Key;
 use quorate_core::request::Success;
 
 use super::checker::Checker;
+use super::exemption::Exemption;
 use super::invariant::Invariant;
 use super::oracle::{hash_of, violation};
 use super::sent_writes::{Sent, Standing};
@@ -75,7 +76,10 @@ impl Checker {
             }
         };
         let objections: Option<Vec<_>> = requests.iter().map(objection).collect();
-        if let Some((invariant, detail)) = objections.and_then(|mut all| all.pop()) {
+        let has_open_lease = requests.iter().any(|sent| sent.has_open_lease(minted_at));
+        if let Some((invariant, detail)) = objections.and_then(|mut all| all.pop())
+            && !self.excuses.excuse(key, &[(Exemption::OpenLease, invariant == Invariant::OneEffect && has_open_lease)])
+        {
             self.report([violation(invariant, cluster.now, key, dot, &detail)]);
         }
         let standing = Standing { signature, sent_at, timestamp: version.stamp, is_acknowledged: false };

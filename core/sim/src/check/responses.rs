@@ -215,11 +215,11 @@ impl Checker {
     }
 
     /// Returns the region in which a write can have a full quorum, or `None` for all. With a smaller `w`, the owners of
-    /// its own region may still have responded, but the reply does not list those of the others.
+    /// its coordinator's region may still have responded, but the reply does not list those of the others.
     pub(super) fn write_quorum_region(&self, cluster: &Cluster, open: &Attempt, success: &Success) -> Option<RegionId> {
         match self.replications.full_write_quorum(open.call.options.quorum, success) {
             Some(_) => quorum_region(cluster, open),
-            None => Some(cluster.region_of(cluster.host_name(open.host))),
+            None => Some(cluster.region_of(&success.coordinator)),
         }
     }
 

@@ -5,6 +5,7 @@ use core::time::Duration;
 
 use quorate_core::causality::{self, Dot, Timestamp, VersionVector};
 use quorate_core::id::{Key, RequestKey, Token};
+use quorate_core::limits::WRITE_LEASE;
 use quorate_core::request::{Operation, Request};
 use quorate_core::time::Time;
 
@@ -27,6 +28,10 @@ pub(super) struct Sent {
     pub(super) end: Option<(Time, Outcome)>,
     /// True if the cluster version promised that it does not take effect late.
     is_guarded: bool,
+    /// The time at which its node read it.
+    received_at: Option<Time>,
+    /// True if its connection was closed without a response.
+    is_closed: bool,
 }
 
 /// A write that no decided write has replaced since it was decided itself. Only the oracle knows of proposals.
@@ -54,6 +59,11 @@ impl Sent {
     pub(super) fn had_ended_before(&self, other: &Standing) -> bool {
         self.is_guarded && self.end.is_some_and(|(at, _)| at < other.sent_at)
     }
+
+    /// Returns true if its connection was closed, and the lease with which its node may have forwarded it still runs.
+    pub(super) fn has_open_lease(&self, now: Time) -> bool {
+        self.is_closed && self.received_at.is_some_and(|at| now <= at + WRITE_LEASE)
+    }
 }
 
 impl Replacements {
@@ -61,14 +71,26 @@ impl Replacements {
         let Operation::Write { value, context, request_key } = &request.operation else { return };
         let signature = (value.value().map(hash_of), *request_key);
         let context = context.as_deref().map(|text| causality::decode_unverified(text).unwrap_or_default());
-        let sent = Sent { signature, context, at, end: None, is_guarded };
+        let sent = Sent { signature, context, at, end: None, is_guarded, received_at: None, is_closed: false };
         self.0.entry(request.key.clone()).or_default().sent.insert(token, sent);
     }
 
-    pub(crate) fn end(&mut self, key: &Key, token: Token, outcome: Outcome, now: Time) {
+    fn update(&mut self, key: &Key, token: Token, update: impl FnOnce(&mut Sent)) {
         if let Some(sent) = self.0.get_mut(key).and_then(|writes| writes.sent.get_mut(&token)) {
-            sent.end = Some((now, outcome));
+            update(sent);
         }
+    }
+
+    pub(crate) fn receive(&mut self, key: &Key, token: Token, now: Time) {
+        self.update(key, token, |sent| sent.received_at = Some(now));
+    }
+
+    pub(crate) fn close(&mut self, key: &Key, token: Token) {
+        self.update(key, token, |sent| sent.is_closed = true);
+    }
+
+    pub(crate) fn end(&mut self, key: &Key, token: Token, outcome: Outcome, now: Time) {
+        self.update(key, token, |sent| sent.end = Some((now, outcome)));
     }
 
     /// Records the dot with which an attempt was acknowledged.

@@ -106,6 +106,7 @@ impl World {
             return self.fail_with(token, Outcome::Rejected("unreachable"), "connection refused: the node is down");
         }
         let (now, request) = (self.cluster.now, arrived.request.clone());
+        self.checker.replacements.receive(arrived.call.key(), token, now);
         let outputs = match arrived.call.options.all_regions {
             true => self.cluster.hosts[host].request_in_all_regions(now, token, request),
             false => self.cluster.hosts[host].request(now, token, request),
@@ -141,6 +142,7 @@ impl World {
 
     fn fail_with(&mut self, token: Token, outcome: Outcome, message: &str) {
         let Some(open) = self.clients.fail(self.cluster.now, token, message) else { return };
+        self.checker.replacements.close(open.call.key(), token);
         self.checker.end_write(token, &open.call, outcome, self.cluster.now);
         self.checker.count("unreachable");
         self.schedule_retry(open);

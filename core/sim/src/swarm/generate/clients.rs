@@ -15,7 +15,7 @@ use crate::{Action, ClientOperation, RequestOptions};
 const RUNS_WITH_OPTIONS_PER_MILLION: u32 = 600_000;
 /// Runs in which a client writes one key many times, per million.
 const RUNS_WITH_REWRITES_PER_MILLION: u32 = 500_000;
-/// The guarantee for late writes requires that a client has waited this long before it gives up.
+/// The least time that a client waits before it gives up. It is below what the guarantee for late writes requires.
 const SHORTEST_TIMEOUT: Duration = Duration::from_millis(250);
 
 impl Draw {
