@@ -242,9 +242,8 @@ fn a_restored_store_resurrects_no_version_below_the_watermark_of_the_others() {
     assert_eq!(dot.actor, ActorId(9));
 }
 
-/// A source that has collected a key has no tombstone to send, so only its watermark protects the new store.
-#[test]
-fn a_new_store_adopts_the_highest_watermark_of_its_sources() {
+/// Deletes the key, and agrees on a watermark. Its announcement to the other owners is lost, and so are their requests.
+fn after_a_lost_announcement() -> Shards {
     let mut shards = Shards::new();
     shards.write("a", delete(&key()));
     shards.hold = |_, message| {
@@ -252,6 +251,13 @@ fn a_new_store_adopts_the_highest_watermark_of_its_sources() {
         matches!(message, ShardMessage::Collection(RaisedTo { .. } | WantedSince { .. }))
     };
     shards.run(Duration::from_secs(5));
+    shards
+}
+
+/// A source that has collected a key has no tombstone to send, so only its watermark protects the new store.
+#[test]
+fn a_new_store_adopts_the_highest_watermark_of_its_sources() {
+    let mut shards = after_a_lost_announcement();
     let watermark = |shards: &Shards, name: &str| shards.shards[&node(name)].gc_watermark(slice());
     let (behind, ahead): (Vec<&str>, Vec<&str>) =
         ["a", "b", "c"].iter().partition(|name| watermark(&shards, name).is_empty());
@@ -287,16 +293,9 @@ fn a_pending_hint_blocks_garbage_collection() {
     assert_eq!(shards.values(), NOTHING);
 }
 
-/// The watermark announcement to the other owners is lost, and so are their watermark requests.
 #[test]
 fn a_node_that_sends_versions_below_the_watermark_receives_the_watermark() {
-    let mut shards = Shards::new();
-    shards.write("a", delete(&key()));
-    shards.hold = |_, message| {
-        use TombstoneGcMessage::{RaisedTo, WantedSince};
-        matches!(message, ShardMessage::Collection(RaisedTo { .. } | WantedSince { .. }))
-    };
-    shards.run(Duration::from_secs(5));
+    let mut shards = after_a_lost_announcement();
     let shows = |shards: &Shards, name: &&str| !shards.held_at(name).is_empty();
     let (behind, ahead): (Vec<&str>, Vec<&str>) = ["a", "b", "c"].iter().partition(|name| shows(&shards, name));
     assert_eq!((behind.len(), ahead.len()), (2, 1), "only the leader has collected");

@@ -42,7 +42,7 @@ pub(super) struct Progress {
 }
 
 impl Progress {
-    pub(super) fn has_sent(&self, scope: PullScope, node: &NodeId) -> bool {
+    fn has_sent(&self, scope: PullScope, node: &NodeId) -> bool {
         self.completed.contains(&(scope, node.clone()))
     }
 
