@@ -5,6 +5,9 @@
 //! coordinator or leader a short lease. The wall clocks time that lease, because nothing else shows how long a message
 //! was in flight. Once it has expired, or if the clocks disagree, the holder asks for a renewal, which it times by its
 //! own monotonic clock. So a wrong clock costs a round trip, and no write.
+//!
+//! The two terms promise different things. In the first, the client cannot have given up yet. A renewal proves only
+//! that it had not when the renewal was requested, so it covers nothing that its holder reads afterwards.
 
 use core::time::Duration;
 
@@ -43,10 +46,20 @@ pub struct Renewal {
     /// The id under which the holder coordinates it.
     pub(crate) holder: RequestId,
     /// The time of the request, by the holder's clock.
-    #[serde(rename = "asked_at")]
     requested_at: Time,
     /// The end of the renewed lease, by the holder's clock.
     until: Time,
+    /// The term that the holder asks for.
+    pub(crate) term: Term,
+}
+
+/// A period in which a write may take effect.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) enum Term {
+    /// The one that begins when a node receives the write from its client.
+    First,
+    /// A later one, which begins with the holder's request.
+    Renewed,
 }
 
 /// Who knows whether the client of a write still waits.
@@ -64,8 +77,13 @@ enum Grantor {
 #[derive(Clone, Debug)]
 pub(crate) struct Lease {
     grantor: Grantor,
-    /// The end of the lease; for a local client, of the one that this node grants.
+    /// The end of the first term; for a local client, of the one that this node grants.
     until: Time,
+    renewed_until: Time,
+    /// Renewals that were requested before this time are void.
+    renewable_from: Time,
+    /// True if a holder must ask even for the first term.
+    is_withheld: bool,
     /// The earliest time of the next request for a renewal.
     request_at: Time,
     is_revoked: bool,
@@ -73,7 +91,15 @@ pub(crate) struct Lease {
 
 impl Lease {
     const fn new(grantor: Grantor, until: Time) -> Self {
-        Self { grantor, until, request_at: Time::ZERO, is_revoked: false }
+        Self {
+            grantor,
+            until,
+            renewed_until: Time::ZERO,
+            renewable_from: Time::ZERO,
+            is_withheld: false,
+            request_at: Time::ZERO,
+            is_revoked: false,
+        }
     }
 
     /// Returns the lease of a request that a client has just sent to this node.
@@ -88,15 +114,24 @@ impl Lease {
             Grantor::Node(node, request) => (node.clone(), *request),
             Grantor::Absent => return None,
         };
-        // A renewed lease can be longer than the receiver believes.
-        let left = self.until.since(now).min(WRITE_LEASE);
-        let until = (!self.is_revoked && !left.is_zero()).then(|| wall.after(left));
+        let left = self.first_term_left(now);
+        let until = (!self.is_revoked && !self.is_withheld && !left.is_zero()).then(|| wall.after(left));
         Some(Grant { node, request, until })
     }
 
-    /// Ends the current term, so that the write needs a renewal: here, or on the node to which it is forwarded.
-    pub(crate) const fn expire(&mut self) {
-        self.until = Time::ZERO;
+    pub(crate) fn first_term_left(&self, now: Time) -> Duration {
+        self.until.since(now)
+    }
+
+    /// Makes the node to which the write is forwarded ask for its lease.
+    pub(crate) const fn withhold(&mut self) {
+        self.is_withheld = true;
+    }
+
+    /// Voids the renewals so far, also those whose responses are in flight.
+    pub(crate) const fn end_renewal(&mut self, now: Time) {
+        self.renewed_until = Time::ZERO;
+        self.renewable_from = now;
     }
 
     /// Stops waiting for the renewal in flight, whose response will not find this lease.
@@ -109,7 +144,7 @@ impl Lease {
         match self.grantor {
             _ if self.is_revoked => false,
             Grantor::Local | Grantor::Absent => true,
-            Grantor::Node(..) => now < self.until,
+            Grantor::Node(..) => now < self.until.max(self.renewed_until),
         }
     }
 
@@ -135,14 +170,19 @@ impl Lease {
         }
     }
 
-    /// Applies a node's response, if it concerns this lease. `left` is the time for which the client still waits.
+    /// Applies a node's response, if it concerns this lease. `left` is the longest that the term may last.
     pub(crate) fn renew(&mut self, from: &NodeId, renewal: Renewal, left: Option<Duration>) {
         if !matches!(&self.grantor, Grantor::Node(node, request) if node == from && *request == renewal.request) {
             return;
         }
         let Some(left) = left else { return self.revoke() };
         // The response may have been delayed for any time, so the lease counts from the request.
-        self.until = self.until.max(renewal.until.min(renewal.requested_at + left));
+        let until = renewal.until.min(renewal.requested_at + left);
+        match renewal.term {
+            Term::First => self.until = self.until.max(until),
+            Term::Renewed if renewal.requested_at < self.renewable_from => return,
+            Term::Renewed => self.renewed_until = self.renewed_until.max(until),
+        }
         self.request_at = Time::ZERO;
     }
 }
@@ -179,9 +219,15 @@ impl Renewals {
     }
 
     /// Returns the request that renews a lease, and its receiver, unless the lease needs none or one is in flight.
-    pub(crate) fn request(&mut self, lease: &mut Lease, holder: RequestId, now: Time) -> Option<(NodeId, Renewal)> {
+    pub(crate) fn request(
+        &mut self,
+        lease: &mut Lease,
+        holder: RequestId,
+        term: Term,
+        now: Time,
+    ) -> Option<(NodeId, Renewal)> {
         let Grantor::Node(node, request) = &lease.grantor else { return None };
-        if lease.is_revoked || now < lease.until || now < lease.request_at {
+        if lease.is_revoked || lease.is_valid(now) || now < lease.request_at {
             return None;
         }
         lease.request_at = now + RENEWAL_RETRY;
@@ -192,7 +238,7 @@ impl Renewals {
         };
         // A lease that ends before its response arrives would be of no use.
         let until = now + WRITE_LEASE.max(2 * link.round_trip);
-        Some((node.clone(), Renewal { request: *request, holder, requested_at: now, until }))
+        Some((node.clone(), Renewal { request: *request, holder, requested_at: now, until, term }))
     }
 
     /// Records a response.
@@ -260,11 +306,34 @@ mod tests {
     fn a_renewal_counts_from_its_request_and_ends_with_the_timeout() {
         for (left_ms, expected_ms) in [(Some(4_000), 1_100), (Some(30), 1_030), (None, 0)] {
             let mut lease = arrived(TIMEOUT, NOON + 500);
-            let (_, renewal) =
-                Renewals::default().request(&mut lease, RequestId(1), Time::from_ms(1_000)).expect("due");
+            let (_, renewal) = Renewals::default()
+                .request(&mut lease, RequestId(1), Term::Renewed, Time::from_ms(1_000))
+                .expect("due");
             lease.renew(&grantor(), renewal, left_ms.map(Duration::from_millis));
             assert_eq!(valid_ms(&lease), expected_ms, "{left_ms:?}");
         }
+    }
+
+    #[test]
+    fn only_the_first_term_is_passed_on_to_another_holder() {
+        for (term, is_passed_on) in [(Term::First, true), (Term::Renewed, false)] {
+            let mut lease = arrived(TIMEOUT, NOON + 500);
+            let (_, renewal) = Renewals::default().request(&mut lease, RequestId(1), term, Time::ZERO).expect("due");
+            lease.renew(&grantor(), renewal, Some(WRITE_LEASE));
+            let grant = lease.grant(&grantor(), RequestId(1), Time::ZERO, WallTime(NOON)).expect("it has a grantor");
+            assert_eq!(grant.until.is_some(), is_passed_on, "{term:?}");
+        }
+    }
+
+    #[test]
+    fn a_repeated_response_does_not_restore_a_renewal_that_was_ended() {
+        let mut lease = arrived(TIMEOUT, NOON + 500);
+        let (_, renewal) =
+            Renewals::default().request(&mut lease, RequestId(1), Term::Renewed, Time::ZERO).expect("due");
+        lease.renew(&grantor(), renewal, Some(TIMEOUT));
+        lease.end_renewal(Time::from_ms(10));
+        lease.renew(&grantor(), renewal, Some(TIMEOUT));
+        assert_eq!(valid_ms(&lease), 0);
     }
 
     #[test]
@@ -272,7 +341,8 @@ mod tests {
         let mut lease = arrived(TIMEOUT, NOON + 200);
         let mut renewals = Renewals::default();
         for (requested_ms, is_valid) in [(0, false), (400, true)] {
-            let (_, renewal) = renewals.request(&mut lease, RequestId(1), Time::from_ms(requested_ms)).expect("due");
+            let (_, renewal) =
+                renewals.request(&mut lease, RequestId(1), Term::Renewed, Time::from_ms(requested_ms)).expect("due");
             let now = Time::from_ms(requested_ms + 400);
             renewals.note_response(&grantor(), renewal, now);
             lease.renew(&grantor(), renewal, Some(TIMEOUT));
@@ -286,7 +356,7 @@ mod tests {
         let mut renewals = Renewals::default();
         for (ms, is_silent) in [(0, false), (500, false), (1_000, true), (1_500, true), (9_000, false)] {
             let now = Time::from_ms(ms);
-            renewals.request(&mut lease, RequestId(1), now).expect("due");
+            renewals.request(&mut lease, RequestId(1), Term::Renewed, now).expect("due");
             assert_eq!(renewals.is_silent(&grantor(), now), is_silent, "at {ms}");
         }
     }

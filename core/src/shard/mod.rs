@@ -279,7 +279,7 @@ impl<S: Storage> Shard<S> {
                 self.requests.on_forward(context, from, header, *body);
             }
             ShardMessage::RenewLease(renewal) => {
-                let left = self.requests.renew_lease(renewal.request, context.effects.now);
+                let left = self.requests.renew_lease(renewal, context.effects.now);
                 context.send(from.clone(), slice, ShardMessage::LeaseResponse { renewal, left });
             }
             ShardMessage::LeaseResponse { renewal, left } => {

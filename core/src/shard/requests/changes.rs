@@ -50,6 +50,10 @@ impl<S: Storage> Coordinator<'_, S> {
             let reason = String::from("it no longer owns the key");
             return Err(RequestError::NotReady { reason }.into());
         }
+        // The changes have taken effect, and their versions are only in the current state.
+        if is_rewrite {
+            self.operation.before_renewal = None;
+        }
         let mut batch = self.batch(seen)?;
         planted!(self.context.bugs(), RepeatSealedChange, is_rewrite = false);
         if is_rewrite {
@@ -72,17 +76,20 @@ impl<S: Storage> Coordinator<'_, S> {
     fn batch(&mut self, seen: Option<&SiblingSet>) -> Result<Batch, RequestError> {
         let (mut set, seen) = self.prepare_to_mint(seen)?;
         let mut incomplete_upto = 0;
-        if let Some(seen) = seen
-            && self.may_hold_dead_versions()
-        {
+        let instead = match seen {
+            Some(seen) if self.may_hold_dead_versions() => Some(seen.into_owned()),
+            // What has arrived since a renewal was requested may be the client's next write, which must stay concurrent.
+            _ => self.overtaken_state(&set, seen.as_deref())?,
+        };
+        if let Some(instead) = instead {
             let issuer = self.context.issuer(self.position().slice());
-            // The local replica is set aside. If the read lacks some of this store's dots, a new dot must not cover
+            // The local replica is set aside. If the other set lacks some of this store's dots, a new dot must not cover
             // them, and a new increment must not continue their run.
-            let has_all_own_dots = seen.context().descends_for(issuer.actor(), set.context());
+            let has_all_own_dots = instead.context().descends_for(issuer.actor(), set.context());
             if !has_all_own_dots {
                 incomplete_upto = issuer.issued();
             }
-            set = seen.into_owned();
+            set = instead;
             self.context.prune_idempotency_keys(&mut set);
         }
         self.observe_timestamps(&set);
@@ -195,7 +202,7 @@ impl<S: Storage> Coordinator<'_, S> {
             let fresh = self.next_dot_of(batch)?;
             last = last.next();
             if !plan.is_backdated {
-                last = last.max(self.shared.clock.now(self.context.wall_now()));
+                last = last.max(self.next_timestamp());
             }
             let latest = Some(Latest { created: increment.created, timestamp: last });
             let value = Content::Part(Part::Counter(self.incremented(increment, fresh, latest)?));

@@ -30,7 +30,7 @@ impl<S: Storage> Coordinator<'_, S> {
     pub(super) fn rules(&self, set: &SiblingSet) -> Rules {
         let context = &self.context;
         let slice = self.position().slice();
-        let now = context.expiry_clock();
+        let now = self.effective_time();
         let confirmed = match self.operation.confirmation {
             // All owners were read after every clock had passed this time, so the write has seen any extension of what
             // had expired by then.
@@ -149,6 +149,7 @@ impl<S: Storage> Coordinator<'_, S> {
     }
 
     pub(super) fn begin_confirming(&mut self, seen: Option<SiblingSet>) {
+        self.end_renewals();
         // Another region may have extended a TTL.
         let passed = if self.has_several_regions() { WallTime::default() } else { self.passed_everywhere() };
         self.operation.confirmation = Confirmation::Reading(seen.map(Box::new), passed);

@@ -53,7 +53,7 @@ pub(super) struct Coordination {
     /// Set if an owner has sealed the write's first dot. The second dot then replaces the first one and everything that
     /// it replaced.
     pub(super) replacing: Option<VersionVector>,
-    /// Set if a put or delete has had to renew its lease after its read.
+    /// Set if the write has had to renew its lease after its read.
     pub(super) before_renewal: Option<Box<BeforeRenewal>>,
     /// Set from when the write is proposed until it is accepted or widened.
     pub(super) proposal: Option<Box<Proposal>>,
@@ -210,9 +210,12 @@ pub(super) struct Renewing {
 /// requested: whatever has been written since may be that client's next write.
 #[derive(Clone, Debug)]
 pub(super) struct BeforeRenewal {
-    /// The context of the local replica.
-    pub(super) held: VersionVector,
+    /// The local replica.
+    pub(super) held: SiblingSet,
+    /// The timestamp of that moment, or of the last version that the write has added since.
     pub(super) timestamp: Timestamp,
+    /// The time by which expiry is judged.
+    pub(super) time: WallTime,
 }
 
 /// The state of a forwarded request.

@@ -16,6 +16,7 @@ use crate::config::Strategy;
 use crate::error::RequestError;
 use crate::hash::Position;
 use crate::layout::Active;
+use crate::lease::Term;
 use crate::limits;
 use crate::node::RoutingSnapshot;
 use crate::planted::planted;
@@ -136,8 +137,8 @@ impl<S: Storage> Coordinator<'_, S> {
             return self.forward_request();
         }
         if self.operation.request.change().is_some() {
-            // The renewal overlaps the read, and tells the sender that this owner is alive.
-            self.request_renewals();
+            // The request overlaps the read, and tells the sender that this owner is alive.
+            self.request_leases(Term::First);
         }
         let request = &self.operation.request;
         if !self.has_rows_loaded() {

@@ -41,8 +41,7 @@ const RETRY_SOON: Duration = Duration::from_millis(20);
 
 impl<S: Storage> Coordinator<'_, S> {
     pub(super) fn begin_reading(&mut self) {
-        // The write must follow all that this read finds.
-        self.operation.before_renewal = None;
+        self.end_renewals();
         let requirements = match self.operation.request.operation {
             Operation::Get => self.operation.requirements(),
             Operation::Write { .. } | Operation::Change { .. } => {

@@ -8,16 +8,15 @@ use core::{iter, mem};
 use super::Requests;
 use super::coordination::{BeforeRenewal, CombinedWrite, Coordination, Origin, Purpose, Renewing, Stage};
 use super::coordinator::Coordinator;
-use crate::causality::{SiblingSet, VersionVector};
+use crate::causality::SiblingSet;
 use crate::error::RequestError;
-use crate::id::{NodeId, RequestId, Token};
-use crate::lease::{Lease, RENEWAL_RETRY, Renewal};
+use crate::id::{NodeId, Token};
+use crate::lease::{Lease, RENEWAL_RETRY, Renewal, Term};
 use crate::message::ShardMessage;
 use crate::planted::planted;
-use crate::request::Operation;
 use crate::shard::store::Context;
 use crate::storage::Storage;
-use crate::time::Time;
+use crate::time::{Time, WallTime};
 
 /// How often a write renews its leases again because others have written its key. A hot key must not starve it.
 const REPEATS_MAX: u8 = 2;
@@ -50,9 +49,10 @@ impl Requests {
         }
     }
 
-    /// Renews the lease of a write that this node has forwarded. Returns the time for which its client still waits.
-    pub(in crate::shard) fn renew_lease(&mut self, id: RequestId, now: Time) -> Option<Duration> {
-        let operation = self.operations.get_mut(&id)?;
+    /// Renews the lease of a write that this node has forwarded. Returns the longest that the term may last, or `None`
+    /// if its client no longer waits.
+    pub(in crate::shard) fn renew_lease(&mut self, renewal: Renewal, now: Time) -> Option<Duration> {
+        let operation = self.operations.get_mut(&renewal.request)?;
         // A client that has given up may have sent its next write, which this one must not replace.
         if !operation.lease.has_waiting_client() {
             return None;
@@ -63,7 +63,11 @@ impl Requests {
             forwarded.purpose = Purpose::OrderGranted;
         }
         let left = operation.deadline.since(now);
-        if left.is_zero() { None } else { Some(left) }
+        match renewal.term {
+            _ if left.is_zero() => None,
+            Term::First => Some(operation.lease.first_term_left(now)),
+            Term::Renewed => Some(left),
+        }
     }
 
     /// Handles the response to a request for a renewal.
@@ -97,38 +101,50 @@ impl<S: Storage> Coordinator<'_, S> {
 
     /// Suspends a write until its leases are renewed. `seen` is the result of its read.
     pub(super) fn begin_renewing(&mut self, seen: Option<SiblingSet>) {
+        let held = self.held();
+        let context = held.context().clone();
         if self.operation.before_renewal.is_none() {
-            self.operation.before_renewal = self.before_renewal(seen.as_ref());
+            for set in iter::once(&held).chain(&seen) {
+                self.observe_timestamps(set);
+            }
+            let timestamp = self.next_timestamp();
+            let time = self.effective_time();
+            self.operation.before_renewal = Some(Box::new(BeforeRenewal { held, timestamp, time }));
         }
-        let renewing = Renewing { seen, held: self.held(), repeats: REPEATS_MAX, due: self.context.effects.now };
+        let renewing = Renewing { seen, held: context, repeats: REPEATS_MAX, due: self.context.effects.now };
         self.enter(Stage::Renewing(Box::new(renewing)));
         self.renew_leases();
     }
 
-    /// Returns `None` for a change, which is applied to the current state of the key.
-    fn before_renewal(&mut self, seen: Option<&SiblingSet>) -> Option<Box<BeforeRenewal>> {
-        let Operation::Write { value, .. } = &self.operation.request.operation else { return None };
-        let value = value.clone();
-        let held = self.context.peek(&self.operation.request.key).unwrap_or_default();
-        for set in iter::once(&held).chain(seen) {
-            self.observe_timestamps(set);
-        }
-        Some(Box::new(BeforeRenewal { held: held.context().clone(), timestamp: self.timestamp(&value) }))
+    /// Prepares for a read, which may find the client's next write. No earlier renewal covers that.
+    pub(super) fn end_renewals(&mut self) {
+        let now = self.context.effects.now;
+        self.operation.before_renewal = None;
+        self.operation.leases().for_each(|(_, lease)| lease.end_renewal(now));
     }
 
-    fn held(&self) -> VersionVector {
-        self.context.peek(&self.operation.request.key).map(|set| set.context().clone()).unwrap_or_default()
+    /// Returns the time as of which the write takes effect, on the clock that judges expiry.
+    pub(super) fn effective_time(&self) -> WallTime {
+        match &self.operation.before_renewal {
+            Some(before) => before.time,
+            None => self.context.expiry_clock(),
+        }
+    }
+
+    fn held(&self) -> SiblingSet {
+        self.context.peek(&self.operation.request.key).unwrap_or_default()
     }
 
     /// Discards the renewals if the key was written while they were in flight: that may be their client's next write.
     fn expire_overtaken(&mut self) {
-        let held = self.held();
+        let held = self.held().context().clone();
+        let now = self.context.effects.now;
         let Stage::Renewing(renewing) = &mut self.operation.stage else { return };
         let is_overtaken = renewing.held != held;
         if is_overtaken && renewing.repeats > 0 {
             renewing.held = held;
             renewing.repeats -= 1;
-            self.operation.leases().for_each(|(_, lease)| lease.expire());
+            self.operation.leases().for_each(|(_, lease)| lease.end_renewal(now));
         }
     }
 
@@ -140,7 +156,7 @@ impl<S: Storage> Coordinator<'_, S> {
         if self.holds_leases() {
             self.expire_overtaken();
         }
-        self.request_renewals();
+        self.request_leases(Term::Renewed);
         self.drop_abandoned();
         let is_ready = self.holds_leases();
         let Stage::Renewing(renewing) = &mut self.operation.stage else { return };
@@ -153,7 +169,8 @@ impl<S: Storage> Coordinator<'_, S> {
         }
     }
 
-    pub(super) fn request_renewals(&mut self) {
+    /// Asks for this term of each lease that is not valid.
+    pub(super) fn request_leases(&mut self, term: Term) {
         let now = self.context.effects.now;
         let slice = self.position().slice();
         let id = self.operation.id;
@@ -165,7 +182,7 @@ impl<S: Storage> Coordinator<'_, S> {
             if lease.grantor() == Some(&self.routing.me) {
                 lease.revoke();
             }
-            if let Some((grantor, renewal)) = self.shared.renewals.request(lease, id, now) {
+            if let Some((grantor, renewal)) = self.shared.renewals.request(lease, id, term, now) {
                 self.context.send(grantor, slice, ShardMessage::RenewLease(renewal));
             }
             // One unreachable node must not hold up the other writes of the key. The write has no dot yet, so it can be

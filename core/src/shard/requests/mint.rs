@@ -74,7 +74,7 @@ impl<S: Storage> Coordinator<'_, S> {
         }
         let is_rewrite = replacing.is_some();
         let mut replaces = self.replaced_versions(&set, seen.as_deref(), replacing);
-        let parts = self.replace_parts(&mut set, &mut replaces, is_rewrite)?;
+        let parts = self.replace_parts(&mut set, seen.as_deref(), &mut replaces, is_rewrite)?;
         check_siblings(&set, &replaces, self.context.expiry_clock())?;
         let scope = if self.writes_scoped_tombstone() { tombstone_scope(&set, &replaces, &parts) } else { None };
         let fresh = match &self.operation.proposal {
@@ -127,18 +127,11 @@ impl<S: Storage> Coordinator<'_, S> {
         let value = value.clone();
         let request = request_key.map(|idempotency_key| IdempotencyKey::new(idempotency_key, replaces));
         self.observe_timestamps(set);
-        let mut timestamp = match &mut self.operation.before_renewal {
-            Some(before) => {
-                // Combined puts follow each other.
-                before.timestamp = before.timestamp.next();
-                before.timestamp
-            }
-            None => self.timestamp(&value),
-        };
+        let mut timestamp = self.timestamp(&value);
         let expired_at = self.operation.context.as_ref().and_then(|context| context.expired_at);
         if set.has_parts() || expired_at.is_some() {
             // With a clock that is behind, the value would seem to overlap an expired counter, and extend it.
-            let now = self.context.expiry_clock();
+            let now = self.effective_time();
             let earliest = match expired_at {
                 // A time further ahead comes from a faulty clock, which must not spread.
                 Some(at) if at <= now.after(limits::CLOCK_DRIFT_MAX) => now.max(at),
@@ -180,12 +173,23 @@ impl<S: Storage> Coordinator<'_, S> {
         }
     }
 
+    /// Returns a timestamp that follows the earlier ones of the write.
+    pub(super) fn next_timestamp(&mut self) -> Timestamp {
+        match &mut self.operation.before_renewal {
+            Some(before) => {
+                before.timestamp = before.timestamp.next();
+                before.timestamp
+            }
+            None => self.shared.clock.now(self.context.wall_now()),
+        }
+    }
+
     /// Returns the timestamp for a new version.
     pub(super) fn timestamp(&mut self, value: &Content) -> Timestamp {
-        let mut timestamp = self.shared.clock.now(self.context.wall_now());
+        let mut timestamp = self.next_timestamp();
         if *value == Content::Deleted {
             // With a clock that is behind, the tombstone would immediately be old enough for garbage collection.
-            timestamp.wall_ms = timestamp.wall_ms.max(self.context.expiry_clock().0);
+            timestamp.wall_ms = timestamp.wall_ms.max(self.effective_time().0);
         }
         timestamp
     }
@@ -203,6 +207,7 @@ impl<S: Storage> Coordinator<'_, S> {
     fn replace_parts(
         &self,
         set: &mut SiblingSet,
+        seen: Option<&SiblingSet>,
         replaces: &mut VersionVector,
         is_rewrite: bool,
     ) -> Result<Vec<NewVersion>, MintError> {
@@ -225,7 +230,9 @@ impl<S: Storage> Coordinator<'_, S> {
             left.supersede(|dot| replaces.covers(dot) && !has_parts);
             self.confirm_expired(&left, &rules)?;
         }
-        let increments = self.deleted_increments(set, replaces, replaces_all, is_rewrite)?;
+        let overtaken = self.overtaken_state(set, seen)?;
+        let increments =
+            self.deleted_increments(overtaken.as_ref().unwrap_or(set), replaces, replaces_all, is_rewrite)?;
         Ok(Overwrite { increments, cleans_up, is_rewrite }.plan(set, replaces, &rules))
     }
 
@@ -262,6 +269,24 @@ impl<S: Storage> Coordinator<'_, S> {
             deleted.join(&held);
         }
         Ok(deleted)
+    }
+
+    /// Returns the state of the key as of the write's request for a renewal, if the local replica has changed since.
+    /// `set` is its current state.
+    pub(super) fn overtaken_state(
+        &self,
+        set: &SiblingSet,
+        seen: Option<&SiblingSet>,
+    ) -> Result<Option<SiblingSet>, RequestError> {
+        let Some(before) = &self.operation.before_renewal else { return Ok(None) };
+        if self.local_set.as_ref().is_some_and(|local| local.context() == before.held.context()) {
+            return Ok(None);
+        }
+        let mut state = self.context.strip(self.position(), set, &before.held).into_owned();
+        if let Some(seen) = seen {
+            rows::merge(&mut state, seen).map_err(RequestError::Storage)?;
+        }
+        Ok(Some(state))
     }
 
     /// Returns the local set merged with `seen`, and `seen` stripped of dead versions.
@@ -317,7 +342,7 @@ impl<S: Storage> Coordinator<'_, S> {
         // The last writer replaces every local version, regardless of its context and the timestamps.
         if was_ignored || self.routing.config.strategies.of(key) == Strategy::Lww {
             match &self.operation.before_renewal {
-                Some(before) => replaces.merge(&before.held),
+                Some(before) => replaces.merge(before.held.context()),
                 None => replaces.merge(set.context()),
             };
         }

@@ -40,7 +40,7 @@ impl<S: Storage> Coordinator<'_, S> {
     }
 
     pub(super) fn forward_for_order(&mut self, owner: NodeId) {
-        self.operation.lease.expire();
+        self.operation.lease.withhold();
         self.begin_forwarding(owner, Purpose::OrderWithheld);
     }
 

@@ -14,6 +14,10 @@ fn is_renewal(message: &ShardMessage) -> bool {
     matches!(message, ShardMessage::RenewLease(_))
 }
 
+fn is_lease_response(message: &ShardMessage) -> bool {
+    matches!(message, ShardMessage::LeaseResponse { .. })
+}
+
 fn run(cluster: &mut Cluster, at: &str, key: &Key, line: &str) -> String {
     shown(&cluster.send_request(at, parse(key, line)))
 }
@@ -109,7 +113,7 @@ fn a_wrong_clock_costs_a_forwarded_write_one_renewal() {
 fn a_renewal_is_repeated_if_the_next_write_may_have_overtaken_it() {
     let (mut cluster, key) = with_strategy(&FIVE, Strategy::Lww);
     skew(&mut cluster, 500);
-    cluster.loses = |message| matches!(message, ShardMessage::LeaseResponse { .. });
+    cluster.loses = is_lease_response;
     let token = cluster.request("d", put(&key, "1"));
     cluster.run(20);
     let (from, _, response) = cluster.sent.last().cloned().expect("the renewal is granted");
@@ -125,32 +129,76 @@ fn a_renewal_is_repeated_if_the_next_write_may_have_overtaken_it() {
 /// or has no renewal left to repeat because the key is hot.
 #[test]
 fn a_renewed_write_neither_replaces_nor_hides_one_that_overtook_its_renewal() {
-    for (late, is_hot) in [("put 1", false), ("put 1", true), ("delete", false), ("delete", true)] {
-        let (mut cluster, key) = with_strategy(&FIVE, Strategy::Lww);
-        skew(&mut cluster, 500);
-        cluster.loses = |message| matches!(message, ShardMessage::LeaseResponse { .. });
-        let token = cluster.request("d", parse(&key, late));
-        let overtake = |cluster: &mut Cluster, is_last: bool| {
-            cluster.run(20);
-            let mut sent = cluster.sent.iter().rev();
-            let granted = sent.find(|(.., message)| matches!(message, ShardMessage::LeaseResponse { .. }));
-            let (from, _, response) = granted.cloned().expect("the renewal is granted");
-            if is_last {
-                cluster.step("d", Input::Abandoned { token });
+    let mut wrong = Vec::new();
+    for (late, next, expected) in RACES {
+        for is_hot in [false, true] {
+            let (mut cluster, key) = with_strategy(&FIVE, Strategy::Lww);
+            if late == "remove milk" {
+                run(&mut cluster, "a", &key, next);
             }
-            cluster.silent(if is_hot { &[] } else { &["a"] });
-            cluster.request("b", of(1, put(&key, "2")));
-            cluster.run(10);
-            cluster.silent(&[]);
-            cluster.step("a", Input::Message { from, envelope: envelope(&key, response) });
-        };
-        if is_hot {
-            overtake(&mut cluster, false);
-            overtake(&mut cluster, false);
+            skew(&mut cluster, 500);
+            cluster.loses = is_lease_response;
+            let token = cluster.request("d", parse(&key, late));
+            // The lease that a change requests before its read is lost, and its retry is due.
+            cluster.run(if parse(&key, late).change().is_some() { 270 } else { 0 });
+            let overtake = |cluster: &mut Cluster, is_last: bool| {
+                cluster.run(20);
+                let granted = cluster.sent.iter().rev().find(|(.., message)| is_lease_response(message));
+                let (from, _, response) = granted.cloned().expect("the renewal is granted");
+                if is_last {
+                    cluster.step("d", Input::Abandoned { token });
+                }
+                cluster.silent(if is_hot { &[] } else { &["a"] });
+                cluster.request("b", of(1, parse(&key, next)));
+                cluster.run(10);
+                cluster.silent(&[]);
+                cluster.step("a", Input::Message { from, envelope: envelope(&key, response) });
+            };
+            if is_hot {
+                overtake(&mut cluster, false);
+                overtake(&mut cluster, false);
+            }
+            overtake(&mut cluster, true);
+            cluster.run(1_000);
+            let found = shown(&cluster.send_request("b", of(3, get(&key))));
+            // The put counts as having come before the increments.
+            let expected = match (next, is_hot) {
+                ("add 2", false) => "3",
+                ("add 2", true) => "7",
+                _ => expected,
+            };
+            if found != expected {
+                wrong.push(format!("{late}, then {next}, hot: {is_hot}: {found}"));
+            }
         }
-        overtake(&mut cluster, true);
-        cluster.run(1_000);
-        assert_eq!(shown(&cluster.send_request("b", of(3, get(&key)))), "2", "{late}, hot: {is_hot}");
+    }
+    assert_eq!(wrong, [""; 0]);
+}
+
+/// The change is delayed, gets its lease while it reads, and then finds its client's next write.
+#[test]
+fn a_lease_from_before_its_read_does_not_let_a_change_replace_the_next_write() {
+    for (late, next, expected) in RACES.into_iter().filter(|(late, ..)| late.starts_with(['s', 'r'])) {
+        let (mut cluster, key) = with_strategy(&FIVE, Strategy::Siblings);
+        cluster.loses = |message| matches!(message, ShardMessage::Forward { .. });
+        let token = cluster.request("d", parse(&key, late));
+        cluster.run(400);
+        cluster.loses = |message| matches!(message, ShardMessage::Forward { .. } | ShardMessage::Read { .. });
+        cluster.sent.retain(|(.., message)| is_forward(message));
+        deliver_forwards(&mut cluster, &key);
+        cluster.run(10);
+        let mut reads = cluster.sent.clone();
+        reads.retain(|(.., message)| matches!(message, ShardMessage::Read { .. }));
+        assert_eq!(cluster.count_sent(is_lease_response), 1);
+        cluster.step("d", Input::Abandoned { token });
+        cluster.request("b", of(1, parse(&key, next)));
+        cluster.run(10);
+        for (from, to, message) in reads {
+            cluster.step(to.as_str(), Input::Message { from, envelope: envelope(&key, message) });
+        }
+        cluster.run(20);
+        cluster.loses = |message| matches!(message, ShardMessage::Forward { .. });
+        assert_eq!(shown(&cluster.send_request("b", of(3, get(&key)))), expected, "{late}");
     }
 }
 

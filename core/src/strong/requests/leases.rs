@@ -9,7 +9,7 @@ use super::Requests;
 use super::request::{Request, RequestNumber, State};
 use crate::cluster_version::ClusterVersion;
 use crate::id::{NodeId, RequestId};
-use crate::lease::{Grant, Renewal};
+use crate::lease::{Grant, Renewal, Term};
 use crate::message::StrongMessage;
 use crate::planted::planted;
 use crate::strong::context::Context;
@@ -46,7 +46,7 @@ impl Requests {
             self.pending.finish(context, number, Err(StrongError::Abandoned));
             return false;
         }
-        if let Some((grantor, renewal)) = self.renewals.request(lease, RequestId(number), now) {
+        if let Some((grantor, renewal)) = self.renewals.request(lease, RequestId(number), Term::Renewed, now) {
             context.send(grantor, StrongMessage::RenewLease(renewal));
         }
         self.pending.set_state(number, State::Renewing);
