@@ -1,7 +1,7 @@
 //! The causes that the manual lists for a `410` of the change feed. They are taken from the decided layouts and the
 //! injected faults, not from the cursor.
 
-use alloc::collections::BTreeMap;
+use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 use core::time::Duration;
@@ -61,22 +61,21 @@ impl CursorHazards {
 
     /// Counts the stores that have left the region, and the other nodes whose disks may have dropped unread rows.
     fn gaps(&self, since: CleanPoint, age: Duration) -> usize {
-        let mut gaps: BTreeMap<&NodeId, usize> = BTreeMap::new();
+        let mut departures: BTreeMap<&NodeId, usize> = BTreeMap::new();
+        let mut trimmed: BTreeSet<&NodeId> = BTreeSet::new();
         for (before, after) in self.layouts_since(since).zip(self.layouts_since(since).skip(1)) {
             for (node, role) in before.layout().roles() {
                 let has_left = after.layout().role(node).is_none_or(|now| now.store != role.store);
                 if has_left && before.layout().region_id_of(node) == since.region {
-                    *gaps.entry(node).or_default() += 1;
+                    *departures.entry(node).or_default() += 1;
                 }
             }
-        }
-        for (before, after) in self.layouts_since(since).zip(self.layouts_since(since).skip(1)) {
             for (node, role) in after.layout().roles_in(since.region) {
                 // Its log is read from the start, and may have been trimmed long ago.
                 let has_rejoined =
                     !before.layout().is_owner(node) && before.layout().last_store(node) == Some(role.store);
                 if has_rejoined {
-                    gaps.entry(node).or_insert(1);
+                    trimmed.insert(node);
                 }
             }
         }
@@ -89,10 +88,11 @@ impl CursorHazards {
                 _ => false,
             };
             if may_drop_rows {
-                gaps.entry(node).or_insert(1);
+                trimmed.insert(node);
             }
         }
-        gaps.values().sum()
+        trimmed.retain(|node| !departures.contains_key(node));
+        departures.values().sum::<usize>() + trimmed.len()
     }
 
     /// Returns true if the manual permits an error. `age` is the greatest age that an unread row may seem to have.

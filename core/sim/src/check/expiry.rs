@@ -138,8 +138,12 @@ impl Checker {
         // having lost it.
         let owners = cluster.owners_of(open.call.key());
         let region = cluster.region_of(&success.coordinator);
+        let rings = cluster.rings();
         let is_local = |host: &HostIndex| cluster.region_of(cluster.host_name(*host)) == region;
-        let local = || (0..cluster.hosts.len()).filter(is_local);
+        // A node compares its clock only with those of the layout's owners.
+        let is_owner =
+            |host: &HostIndex| rings.is_some_and(|rings| rings.layout().is_owner(&cluster.hosts[*host].node));
+        let local = || (0..cluster.hosts.len()).filter(is_local).filter(is_owner);
         let is_passed = |dot: Dot, deadline: WallTime| {
             let written = self.oracle.minted_at(open.call.key(), dot).unwrap_or(Time::ZERO);
             let has_passed = |host: HostIndex| self.latest_since(cluster, host, written) >= deadline;

@@ -75,11 +75,6 @@ impl Checker {
             if is_on(&owners) || cluster.hosts().any(|host| host.will_send(key, dot, region)) {
                 continue;
             }
-            // Its own region's rebalancing may miss a write with a small `w`. The former owners then hand it off.
-            let is_written_here = self.writers.get(&dot.actor).is_some_and(|host| members.contains(host));
-            if is_written_here && !self.oracle.is_strict(key, dot) && is_on(&former_owners) {
-                continue;
-            }
             let history = &self.regions;
             let written_at = self.oracle.minted_at(key, dot).unwrap_or_default();
             let had_no_outbox = history.added_at.get(&region) >= Some(&written_at)
@@ -92,7 +87,11 @@ impl Checker {
             if needs_pull && is_pulling(cluster, ring, key) {
                 continue;
             }
+            // Its own region's rebalancing may miss a write with a small `w`. The former owners then hand it off.
+            let is_written_here = self.writers.get(&dot.actor).is_some_and(|host| members.contains(host));
+            let awaits_handoff = is_written_here && is_on(&former_owners);
             let exemptions = [
+                (Exemption::SloppyQuorum, awaits_handoff && !self.oracle.is_strict(key, dot)),
                 (Exemption::UnknownRegion, had_no_outbox && !self.oracle.is_strict(key, dot)),
                 (Exemption::LostStore, members.iter().any(|host| self.losses.has_lost_since(*host, key, written_at))),
                 (Exemption::ForcedLayout, is_forced && !history.survivors.contains(&(key.clone(), dot))),
