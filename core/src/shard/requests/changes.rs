@@ -31,8 +31,6 @@ struct Batch {
     rules: Rules,
     /// The new dots, each with the versions that it replaces and its idempotency key.
     minted: Vec<(Dot, VersionVector, Option<RequestKey>)>,
-    /// The counter up to which the set may lack dots of this store, or 0 if it has all that the store has.
-    incomplete_upto: u64,
 }
 
 impl Batch {
@@ -49,10 +47,6 @@ impl<S: Storage> Coordinator<'_, S> {
         if !self.routing.rings.will_own(&self.routing.me, self.position()) {
             let reason = String::from("it no longer owns the key");
             return Err(RequestError::NotReady { reason }.into());
-        }
-        // The changes have taken effect, and their versions are only in the current state.
-        if is_rewrite {
-            self.operation.before_renewal = None;
         }
         let mut batch = self.batch(seen)?;
         planted!(self.context.bugs(), RepeatSealedChange, is_rewrite = false);
@@ -74,26 +68,9 @@ impl<S: Storage> Coordinator<'_, S> {
     }
 
     fn batch(&mut self, seen: Option<&SiblingSet>) -> Result<Batch, RequestError> {
-        let (mut set, seen) = self.prepare_to_mint(seen)?;
-        let mut incomplete_upto = 0;
-        let instead = match seen {
-            Some(seen) if self.may_hold_dead_versions() => Some(seen.into_owned()),
-            // What has arrived since a renewal was requested may be the client's next write, which must stay concurrent.
-            _ => self.overtaken_state(&set, seen.as_deref())?,
-        };
-        if let Some(instead) = instead {
-            let issuer = self.context.issuer(self.position().slice());
-            // The local replica is set aside. If the other set lacks some of this store's dots, a new dot must not cover
-            // them, and a new increment must not continue their run.
-            let has_all_own_dots = instead.context().descends_for(issuer.actor(), set.context());
-            if !has_all_own_dots {
-                incomplete_upto = issuer.issued();
-            }
-            set = instead;
-            self.context.prune_idempotency_keys(&mut set);
-        }
+        let (set, _) = self.prepare_to_mint(seen)?;
         self.observe_timestamps(&set);
-        Ok(Batch { rules: self.rules(&set), draft: Draft::of(set), minted: Vec::new(), incomplete_upto })
+        Ok(Batch { rules: self.rules(&set), draft: Draft::of(set), minted: Vec::new() })
     }
 
     /// Removes expired data before the changes are applied: what all owners have confirmed, and what exceeds the limits
@@ -234,7 +211,7 @@ impl<S: Storage> Coordinator<'_, S> {
     }
 
     fn next_dot_of(&mut self, batch: &Batch) -> Result<FreshDot, MintError> {
-        Ok(self.next_dot(batch.draft.committed(), &VersionVector::new())?.forgetting(batch.incomplete_upto))
+        self.next_dot(batch.draft.committed(), &VersionVector::new())
     }
 
     /// Returns the state of the counter with an increment added, to an existing run if that is safe.
@@ -250,9 +227,9 @@ impl<S: Storage> Coordinator<'_, S> {
         planted!(self.context.bugs(), ContinueRunAfterCrash, complete = complete.or(earlier));
         let run = match (complete, earlier) {
             (Some(run), _) => run,
-            // This store may have lost the end of the run. Continuing without it would make a merge drop those
-            // increments.
-            (None, Some(run)) if self.may_resume_run(state.runs())? => run,
+            // This store, or the state that the change builds on, may lack the end of the run. Continuing without it
+            // would make a merge drop those increments.
+            (None, Some(run)) if self.incomplete_upto == 0 && self.may_resume_run(state.runs())? => run,
             _ if state.runs() >= limits::COUNTER_RUNS_MAX => return Err(RequestError::CounterFull.into()),
             _ => dot,
         };

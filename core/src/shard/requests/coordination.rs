@@ -199,10 +199,6 @@ pub(super) struct Proposal {
 pub(super) struct Renewing {
     /// The result of its read.
     pub(super) seen: Option<SiblingSet>,
-    /// The context of the local replica when the renewals were requested.
-    pub(super) held: VersionVector,
-    /// How often they may still be requested again because that has changed.
-    pub(super) repeats: u8,
     pub(super) due: Time,
 }
 
@@ -216,6 +212,8 @@ pub(super) struct BeforeRenewal {
     pub(super) timestamp: Timestamp,
     /// The time by which expiry is judged.
     pub(super) time: WallTime,
+    /// The time up to which all regions had confirmed the key's expired data.
+    pub(super) confirmed: Option<WallTime>,
 }
 
 /// The state of a forwarded request.

@@ -39,6 +39,8 @@ pub(super) struct Coordinator<'a, S> {
     /// The locally stored set at the time of minting. It is cached until the local write, so that the row is read only
     /// once.
     pub(super) local_set: Option<SiblingSet>,
+    /// The counter up to which the set that is being written may lack dots of this store, or 0 if it has them all.
+    pub(super) incomplete_upto: u64,
 }
 
 impl<S: Storage> Coordinator<'_, S> {

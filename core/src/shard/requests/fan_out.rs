@@ -54,6 +54,9 @@ impl<S: Storage> Coordinator<'_, S> {
     /// Mints the write's dot, stores the write locally and replicates it to the other owners. `seen` is the result of
     /// the preceding read, if any.
     pub(super) fn begin_writing(&mut self, seen: Option<SiblingSet>) {
+        if self.is_renewal_outdated(seen.as_ref()) {
+            self.end_renewals();
+        }
         // Checked after the read, so that what it found was written before any client gave up.
         if !self.holds_leases() {
             return self.begin_renewing(seen);
@@ -65,7 +68,11 @@ impl<S: Storage> Coordinator<'_, S> {
                 let success = self.build_success(SiblingSet::new(), String::new());
                 self.end(Ok(success));
             }
-            Ok(Minted::Write(write)) => self.replicate(write),
+            Ok(Minted::Write(write)) => {
+                // If an owner rejects its dot, it is minted again on the current state.
+                self.end_renewals();
+                self.replicate(write);
+            }
             Err(MintError::LeaseNeeded { slice, upto }) => {
                 self.enter(Stage::Leasing { seen });
                 if let Err(error) = self.context.lease(slice, upto) {

@@ -18,9 +18,6 @@ use crate::shard::store::Context;
 use crate::storage::Storage;
 use crate::time::{Time, WallTime};
 
-/// How often a write renews its leases again because others have written its key. A hot key must not starve it.
-const REPEATS_MAX: u8 = 2;
-
 impl Coordination {
     /// Yields the origin and the lease of this request, and of each change that is combined with it.
     fn leases(&mut self) -> impl Iterator<Item = (&Origin, &mut Lease)> {
@@ -101,22 +98,23 @@ impl<S: Storage> Coordinator<'_, S> {
 
     /// Suspends a write until its leases are renewed. `seen` is the result of its read.
     pub(super) fn begin_renewing(&mut self, seen: Option<SiblingSet>) {
-        let held = self.held();
-        let context = held.context().clone();
         if self.operation.before_renewal.is_none() {
+            let key = &self.operation.request.key;
+            let held = self.context.peek(key).unwrap_or_default();
+            let confirmed = self.context.confirmed_upto(key);
             for set in iter::once(&held).chain(&seen) {
                 self.observe_timestamps(set);
             }
             let timestamp = self.next_timestamp();
             let time = self.effective_time();
-            self.operation.before_renewal = Some(Box::new(BeforeRenewal { held, timestamp, time }));
+            self.operation.before_renewal = Some(Box::new(BeforeRenewal { held, timestamp, time, confirmed }));
         }
-        let renewing = Renewing { seen, held: context, repeats: REPEATS_MAX, due: self.context.effects.now };
+        let renewing = Renewing { seen, due: self.context.effects.now };
         self.enter(Stage::Renewing(Box::new(renewing)));
         self.renew_leases();
     }
 
-    /// Prepares for a read, which may find the client's next write. No earlier renewal covers that.
+    /// Voids the renewals so far. They do not cover what the write finds from now on, which may be its client's next.
     pub(super) fn end_renewals(&mut self) {
         let now = self.context.effects.now;
         self.operation.before_renewal = None;
@@ -131,30 +129,23 @@ impl<S: Storage> Coordinator<'_, S> {
         }
     }
 
-    fn held(&self) -> SiblingSet {
-        self.context.peek(&self.operation.request.key).unwrap_or_default()
-    }
-
-    /// Discards the renewals if the key was written while they were in flight: that may be their client's next write.
-    fn expire_overtaken(&mut self) {
-        let held = self.held().context().clone();
-        let now = self.context.effects.now;
-        let Stage::Renewing(renewing) = &mut self.operation.stage else { return };
-        let is_overtaken = renewing.held != held;
-        if is_overtaken && renewing.repeats > 0 {
-            renewing.held = held;
-            renewing.repeats -= 1;
-            self.operation.leases().for_each(|(_, lease)| lease.end_renewal(now));
+    /// Returns true if the write cannot take effect as of its request for a renewal, because of what has expired.
+    pub(super) fn is_renewal_outdated(&self, seen: Option<&SiblingSet>) -> bool {
+        let Some(before) = &self.operation.before_renewal else { return false };
+        // A confirmation allows expired data to be removed, but the extensions that it found are not in the old state.
+        if before.confirmed != self.context.confirmed_upto(&self.operation.request.key) {
+            return true;
         }
+        // Other nodes may have removed what has expired since, so the write must not extend it.
+        let now = self.context.expiry_clock();
+        let state = SiblingSet::merged(iter::once(&before.held).chain(seen));
+        state.lifetimes().any(|(.., lifetime)| lifetime.has_expired(now) && !lifetime.has_expired(before.time))
     }
 
     /// Requests the renewals that are due, and continues the write once it needs none.
     pub(super) fn renew_leases(&mut self) {
         if !matches!(self.operation.stage, Stage::Renewing(_)) {
             return;
-        }
-        if self.holds_leases() {
-            self.expire_overtaken();
         }
         self.request_leases(Term::Renewed);
         self.drop_abandoned();

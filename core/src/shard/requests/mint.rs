@@ -74,7 +74,7 @@ impl<S: Storage> Coordinator<'_, S> {
         }
         let is_rewrite = replacing.is_some();
         let mut replaces = self.replaced_versions(&set, seen.as_deref(), replacing);
-        let parts = self.replace_parts(&mut set, seen.as_deref(), &mut replaces, is_rewrite)?;
+        let parts = self.replace_parts(&mut set, &mut replaces, is_rewrite)?;
         check_siblings(&set, &replaces, self.context.expiry_clock())?;
         let scope = if self.writes_scoped_tombstone() { tombstone_scope(&set, &replaces, &parts) } else { None };
         let fresh = match &self.operation.proposal {
@@ -145,24 +145,57 @@ impl<S: Storage> Coordinator<'_, S> {
         Version { stamp: timestamp, value, request }
     }
 
-    /// Like [`Self::merge_with_local`], and first brings the store's records of its dots and idempotency keys up to
-    /// date.
+    /// Returns the state that the write builds on, and `seen` stripped of dead versions. It first brings the store's
+    /// records of its dots and idempotency keys up to date.
     pub(super) fn prepare_to_mint<'a>(
         &mut self,
         seen: Option<&'a SiblingSet>,
     ) -> Result<(SiblingSet, Option<Cow<'a, SiblingSet>>), RequestError> {
         let (mut set, seen) = self.merge_with_local(seen).map_err(RequestError::Storage)?;
         self.context.notice_unstored();
+        self.incomplete_upto = 0;
+        if let Some(instead) = self.state_instead_of(&set, seen.as_deref()).map_err(RequestError::Storage)? {
+            let issuer = self.context.issuer(self.position().slice());
+            // A new dot must not cover those that the state lacks, and a new increment must not continue their run.
+            if !instead.context().descends_for(issuer.actor(), set.context()) {
+                self.incomplete_upto = issuer.issued();
+            }
+            set = instead;
+        }
         self.context.prune_idempotency_keys(&mut set);
         Ok((set, seen))
     }
 
+    /// Returns the state to build on if that must not be `set`, the current one.
+    fn state_instead_of(
+        &self,
+        set: &SiblingSet,
+        seen: Option<&SiblingSet>,
+    ) -> Result<Option<SiblingSet>, StorageError> {
+        if self.operation.request.change().is_some() && seen.is_some() && self.may_hold_dead_versions() {
+            return Ok(seen.cloned());
+        }
+        // What has arrived since a renewal was requested may be the client's next write, which must stay concurrent.
+        let Some(before) = &self.operation.before_renewal else { return Ok(None) };
+        if self.local_set.as_ref().is_some_and(|local| local.context() == before.held.context()) {
+            return Ok(None);
+        }
+        let mut state = self.context.strip(self.position(), set, &before.held).into_owned();
+        if let Some(seen) = seen {
+            rows::merge(&mut state, seen)?;
+        }
+        Ok(Some(state))
+    }
+
     pub(super) fn next_dot(&mut self, set: &SiblingSet, replaces: &VersionVector) -> Result<FreshDot, MintError> {
         let slice = self.position().slice();
-        self.context.next_dot(slice, &self.operation.request.key, set, replaces).map_err(|error| match error {
-            IssueError::LeaseNeeded { upto } => MintError::LeaseNeeded { slice, upto },
-            IssueError::Exhausted => RequestError::Storage(StorageError::Io(error.to_string())).into(),
-        })
+        match self.context.next_dot(slice, &self.operation.request.key, set, replaces) {
+            Ok(fresh) => Ok(fresh.forgetting(self.incomplete_upto)),
+            Err(IssueError::LeaseNeeded { upto }) => Err(MintError::LeaseNeeded { slice, upto }),
+            Err(error @ IssueError::Exhausted) => {
+                Err(RequestError::Storage(StorageError::Io(error.to_string())).into())
+            }
+        }
     }
 
     pub(super) fn observe_timestamps(&mut self, set: &SiblingSet) {
@@ -207,7 +240,6 @@ impl<S: Storage> Coordinator<'_, S> {
     fn replace_parts(
         &self,
         set: &mut SiblingSet,
-        seen: Option<&SiblingSet>,
         replaces: &mut VersionVector,
         is_rewrite: bool,
     ) -> Result<Vec<NewVersion>, MintError> {
@@ -230,9 +262,7 @@ impl<S: Storage> Coordinator<'_, S> {
             left.supersede(|dot| replaces.covers(dot) && !has_parts);
             self.confirm_expired(&left, &rules)?;
         }
-        let overtaken = self.overtaken_state(set, seen)?;
-        let increments =
-            self.deleted_increments(overtaken.as_ref().unwrap_or(set), replaces, replaces_all, is_rewrite)?;
+        let increments = self.deleted_increments(set, replaces, replaces_all, is_rewrite)?;
         Ok(Overwrite { increments, cleans_up, is_rewrite }.plan(set, replaces, &rules))
     }
 
@@ -269,24 +299,6 @@ impl<S: Storage> Coordinator<'_, S> {
             deleted.join(&held);
         }
         Ok(deleted)
-    }
-
-    /// Returns the state of the key as of the write's request for a renewal, if the local replica has changed since.
-    /// `set` is its current state.
-    pub(super) fn overtaken_state(
-        &self,
-        set: &SiblingSet,
-        seen: Option<&SiblingSet>,
-    ) -> Result<Option<SiblingSet>, RequestError> {
-        let Some(before) = &self.operation.before_renewal else { return Ok(None) };
-        if self.local_set.as_ref().is_some_and(|local| local.context() == before.held.context()) {
-            return Ok(None);
-        }
-        let mut state = self.context.strip(self.position(), set, &before.held).into_owned();
-        if let Some(seen) = seen {
-            rows::merge(&mut state, seen).map_err(RequestError::Storage)?;
-        }
-        Ok(Some(state))
     }
 
     /// Returns the local set merged with `seen`, and `seen` stripped of dead versions.
@@ -341,10 +353,7 @@ impl<S: Storage> Coordinator<'_, S> {
         }
         // The last writer replaces every local version, regardless of its context and the timestamps.
         if was_ignored || self.routing.config.strategies.of(key) == Strategy::Lww {
-            match &self.operation.before_renewal {
-                Some(before) => replaces.merge(before.held.context()),
-                None => replaces.merge(set.context()),
-            };
+            replaces.merge(set.context());
         }
         if replaces.len() > limits::DOT_RANGES_GROWN {
             self.context.fold_context(at, set, &mut replaces);

@@ -182,7 +182,16 @@ impl Requests {
         }
         let view = KeyRouting::new(&routing, at, operation.reach);
         let shared = &mut self.shared;
-        work(&mut Coordinator { context, shared, routing: &routing, view, operation, is_busy, local_set: None });
+        work(&mut Coordinator {
+            context,
+            shared,
+            routing: &routing,
+            view,
+            operation,
+            is_busy,
+            local_set: None,
+            incomplete_upto: 0,
+        });
         if matches!(operation.stage, Stage::Finished) {
             self.operations.remove(&id);
         }

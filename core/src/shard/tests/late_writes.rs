@@ -109,70 +109,82 @@ fn a_wrong_clock_costs_a_forwarded_write_one_renewal() {
     }
 }
 
-#[test]
-fn a_renewal_is_repeated_if_the_next_write_may_have_overtaken_it() {
-    let (mut cluster, key) = with_strategy(&FIVE, Strategy::Lww);
-    skew(&mut cluster, 500);
+/// Sends a write through `d`, whose clock is wrong, and returns its token and the withheld response to its renewal.
+fn hold_renewal(cluster: &mut Cluster, key: &Key, line: &str) -> (Token, Input) {
+    skew(cluster, 500);
     cluster.loses = is_lease_response;
-    let token = cluster.request("d", put(&key, "1"));
-    cluster.run(20);
-    let (from, _, response) = cluster.sent.last().cloned().expect("the renewal is granted");
-    cluster.step("d", Input::Abandoned { token });
-    cluster.loses = |_| false;
-    run(&mut cluster, "b", &key, "put 2");
-    cluster.step("a", Input::Message { from, envelope: envelope(&key, response) });
-    cluster.run(100);
-    assert_eq!(run(&mut cluster, "b", &key, "get"), "2");
+    let request = parse(key, line);
+    // A change first asks for its first term, and only with its retry for a renewal.
+    let wait_ms = if request.change().is_some() { 290 } else { 20 };
+    let token = cluster.request("d", request);
+    cluster.run(wait_ms);
+    let granted = cluster.sent.iter().rev().find(|(.., message)| is_lease_response(message));
+    let (from, _, response) = granted.cloned().expect("the renewal is granted");
+    (token, Input::Message { from, envelope: envelope(key, response) })
 }
 
-/// The client gives up just after the last renewal is granted. Its coordinator either has not received the next write,
-/// or has no renewal left to repeat because the key is hot.
+/// The client gives up just after the renewal is granted, and its next writes arrive before the response does.
 #[test]
-fn a_renewed_write_neither_replaces_nor_hides_one_that_overtook_its_renewal() {
-    let mut wrong = Vec::new();
-    for (late, next, expected) in RACES {
-        for is_hot in [false, true] {
+fn a_renewed_write_neither_replaces_nor_hides_those_that_overtook_its_renewal() {
+    for (late, next, expected) in [
+        ("put 1", "put 2", "2"),
+        ("delete", "put 2", "2"),
+        ("put 1", "delete", ""),
+        // The put counts as having come before the increment.
+        ("put 1", "add 2", "3"),
+        ("put 1", "put 2; expire 60", "2"),
+        ("set name 1", "set name 2", r#"{"name":2}"#),
+        ("remove milk", "insert milk", r#"["milk"]"#),
+    ] {
+        for reaches_coordinator in [false, true] {
             let (mut cluster, key) = with_strategy(&FIVE, Strategy::Lww);
             if late == "remove milk" {
                 run(&mut cluster, "a", &key, next);
             }
-            skew(&mut cluster, 500);
-            cluster.loses = is_lease_response;
-            let token = cluster.request("d", parse(&key, late));
-            // The lease that a change requests before its read is lost, and its retry is due.
-            cluster.run(if parse(&key, late).change().is_some() { 270 } else { 0 });
-            let overtake = |cluster: &mut Cluster, is_last: bool| {
-                cluster.run(20);
-                let granted = cluster.sent.iter().rev().find(|(.., message)| is_lease_response(message));
-                let (from, _, response) = granted.cloned().expect("the renewal is granted");
-                if is_last {
-                    cluster.step("d", Input::Abandoned { token });
-                }
-                cluster.silent(if is_hot { &[] } else { &["a"] });
-                cluster.request("b", of(1, parse(&key, next)));
+            let (token, response) = hold_renewal(&mut cluster, &key, late);
+            cluster.step("d", Input::Abandoned { token });
+            cluster.silent(if reaches_coordinator { &[] } else { &["a"] });
+            for line in next.split("; ") {
+                cluster.request("b", of(1, parse(&key, line)));
                 cluster.run(10);
-                cluster.silent(&[]);
-                cluster.step("a", Input::Message { from, envelope: envelope(&key, response) });
-            };
-            if is_hot {
-                overtake(&mut cluster, false);
-                overtake(&mut cluster, false);
             }
-            overtake(&mut cluster, true);
+            cluster.silent(&[]);
+            cluster.step("a", response);
             cluster.run(1_000);
+            assert!(cluster.replies[&token].is_ok(), "{late} has taken effect: {:?}", cluster.replies[&token]);
             let found = shown(&cluster.send_request("b", of(3, get(&key))));
-            // The put counts as having come before the increments.
-            let expected = match (next, is_hot) {
-                ("add 2", false) => "3",
-                ("add 2", true) => "7",
-                _ => expected,
-            };
-            if found != expected {
-                wrong.push(format!("{late}, then {next}, hot: {is_hot}: {found}"));
-            }
+            assert_eq!(found, expected, "{late}, then {next}, reaches the coordinator: {reaches_coordinator}");
         }
     }
-    assert_eq!(wrong, [""; 0]);
+}
+
+#[test]
+fn a_renewed_change_does_not_build_on_what_has_expired_while_it_waited() {
+    let (mut cluster, key) = with_strategy(&FIVE, Strategy::Siblings);
+    run(&mut cluster, "a", &key, "add 40 ttl 1");
+    let (token, _) = hold_renewal(&mut cluster, &key, "add 1");
+    cluster.run(900);
+    cluster.loses = |_| false;
+    cluster.run(1_000);
+    assert_eq!(shown(&cluster.replies[&token]), "1");
+}
+
+#[test]
+fn a_renewed_change_keeps_a_put_that_its_coordinator_has_minted_meanwhile() {
+    let (mut cluster, key) = with_strategy(&FIVE, Strategy::Siblings);
+    run(&mut cluster, "a", &key, "add 5");
+    let (_, response) = hold_renewal(&mut cluster, &key, "add 1");
+    // A put with a context does not queue behind the change.
+    let context = cluster.send_request("a", get(&key)).expect("it is read").context;
+    let mut overwrite = put(&key, "7");
+    if let Operation::Write { context: own, .. } = &mut overwrite.operation {
+        *own = Some(context);
+    }
+    cluster.request("a", overwrite);
+    cluster.run(10);
+    cluster.step("a", response);
+    cluster.run(1_000);
+    assert_eq!(run(&mut cluster, "b", &key, "get"), "8");
 }
 
 /// The change is delayed, gets its lease while it reads, and then finds its client's next write.
