@@ -7,7 +7,7 @@ use core::time::Duration;
 
 use super::quorum::{Reach, Requirements, Round, RoundKind};
 use super::retry::Retry;
-use crate::causality::{ClientContext, Content, Dot, FreshDot, SiblingSet, Timestamp, VersionVector};
+use crate::causality::{ClientContext, Content, Dot, FreshDot, GcWatermark, SiblingSet, Timestamp, VersionVector};
 use crate::change::Changed;
 use crate::config::Replication;
 use crate::error::{FallbackNode, RequestError};
@@ -206,13 +206,23 @@ pub(super) struct Renewing {
 /// requested: whatever has been written since may be that client's next write.
 #[derive(Clone, Debug)]
 pub(super) struct BeforeRenewal {
-    /// The local replica.
-    pub(super) held: SiblingSet,
+    /// The context of the local replica.
+    pub(super) held: VersionVector,
+    /// The local replica, merged with the result of the write's read.
+    pub(super) state: SiblingSet,
     /// The timestamp of that moment, or of the last version that the write has added since.
     pub(super) timestamp: Timestamp,
     /// The time by which expiry is judged.
     pub(super) time: WallTime,
-    /// The time up to which all regions had confirmed the key's expired data.
+    pub(super) removable: Removable,
+}
+
+/// What the owners have agreed may be removed from a key. That holds only for a state from after their agreement.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) struct Removable {
+    pub(super) watermark: GcWatermark,
+    pub(super) horizon: WallTime,
+    /// The time up to which all regions have confirmed the key's expired data.
     pub(super) confirmed: Option<WallTime>,
 }
 

@@ -54,7 +54,7 @@ impl<S: Storage> Coordinator<'_, S> {
     /// Mints the write's dot, stores the write locally and replicates it to the other owners. `seen` is the result of
     /// the preceding read, if any.
     pub(super) fn begin_writing(&mut self, seen: Option<SiblingSet>) {
-        if self.is_renewal_outdated(seen.as_ref()) {
+        if self.is_renewal_outdated() {
             self.end_renewals();
         }
         // Checked after the read, so that what it found was written before any client gave up.
@@ -89,7 +89,7 @@ impl<S: Storage> Coordinator<'_, S> {
     }
 
     /// Ends a write that cannot get its dot. If the local disk is full or behind, another owner coordinates it instead.
-    fn forward_or_fail(&mut self, error: RequestError) {
+    pub(super) fn forward_or_fail(&mut self, error: RequestError) {
         let is_rejected = match error {
             RequestError::Storage(StorageError::Full) => true,
             // The key is readable, so it was the write that the disk rejected.

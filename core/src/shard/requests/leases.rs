@@ -6,7 +6,7 @@ use core::time::Duration;
 use core::{iter, mem};
 
 use super::Requests;
-use super::coordination::{BeforeRenewal, CombinedWrite, Coordination, Origin, Purpose, Renewing, Stage};
+use super::coordination::{BeforeRenewal, CombinedWrite, Coordination, Origin, Purpose, Removable, Renewing, Stage};
 use super::coordinator::Coordinator;
 use crate::causality::SiblingSet;
 use crate::error::RequestError;
@@ -15,7 +15,7 @@ use crate::lease::{Lease, RENEWAL_RETRY, Renewal, Term};
 use crate::message::ShardMessage;
 use crate::planted::planted;
 use crate::shard::store::Context;
-use crate::storage::Storage;
+use crate::storage::{Storage, StorageError};
 use crate::time::{Time, WallTime};
 
 impl Coordination {
@@ -99,19 +99,36 @@ impl<S: Storage> Coordinator<'_, S> {
     /// Suspends a write until its leases are renewed. `seen` is the result of its read.
     pub(super) fn begin_renewing(&mut self, seen: Option<SiblingSet>) {
         if self.operation.before_renewal.is_none() {
-            let key = &self.operation.request.key;
-            let held = self.context.peek(key).unwrap_or_default();
-            let confirmed = self.context.confirmed_upto(key);
-            for set in iter::once(&held).chain(&seen) {
-                self.observe_timestamps(set);
+            match self.before_renewal(seen.as_ref()) {
+                Ok(before) => self.operation.before_renewal = Some(Box::new(before)),
+                Err(error) => return self.forward_or_fail(RequestError::Storage(error)),
             }
-            let timestamp = self.next_timestamp();
-            let time = self.effective_time();
-            self.operation.before_renewal = Some(Box::new(BeforeRenewal { held, timestamp, time, confirmed }));
         }
         let renewing = Renewing { seen, due: self.context.effects.now };
         self.enter(Stage::Renewing(Box::new(renewing)));
         self.renew_leases();
+    }
+
+    fn before_renewal(&mut self, seen: Option<&SiblingSet>) -> Result<BeforeRenewal, StorageError> {
+        let (state, _) = self.merge_with_local(seen)?;
+        let local = self.local_set.take().expect("the set was just loaded");
+        self.observe_timestamps(&state);
+        Ok(BeforeRenewal {
+            held: local.context().clone(),
+            timestamp: self.next_timestamp(),
+            time: self.context.expiry_clock(),
+            removable: self.removable(&state),
+            state,
+        })
+    }
+
+    fn removable(&self, state: &SiblingSet) -> Removable {
+        let slice = self.position().slice();
+        Removable {
+            watermark: self.context.watermark(slice),
+            horizon: self.context.horizon_of(slice, [state]),
+            confirmed: self.context.confirmed_upto(&self.operation.request.key),
+        }
     }
 
     /// Voids the renewals so far. They do not cover what the write finds from now on, which may be its client's next.
@@ -129,17 +146,15 @@ impl<S: Storage> Coordinator<'_, S> {
         }
     }
 
-    /// Returns true if the write cannot take effect as of its request for a renewal, because of what has expired.
-    pub(super) fn is_renewal_outdated(&self, seen: Option<&SiblingSet>) -> bool {
+    /// Returns true if the write cannot take effect as of its request for a renewal.
+    pub(super) fn is_renewal_outdated(&self) -> bool {
         let Some(before) = &self.operation.before_renewal else { return false };
-        // A confirmation allows expired data to be removed, but the extensions that it found are not in the old state.
-        if before.confirmed != self.context.confirmed_upto(&self.operation.request.key) {
+        if before.removable != self.removable(&before.state) {
             return true;
         }
         // Other nodes may have removed what has expired since, so the write must not extend it.
         let now = self.context.expiry_clock();
-        let state = SiblingSet::merged(iter::once(&before.held).chain(seen));
-        state.lifetimes().any(|(.., lifetime)| lifetime.has_expired(now) && !lifetime.has_expired(before.time))
+        before.state.lifetimes().any(|(.., lifetime)| lifetime.has_expired(now) && !lifetime.has_expired(before.time))
     }
 
     /// Requests the renewals that are due, and continues the write once it needs none.

@@ -154,10 +154,13 @@ impl<S: Storage> Coordinator<'_, S> {
         let (mut set, seen) = self.merge_with_local(seen).map_err(RequestError::Storage)?;
         self.context.notice_unstored();
         self.incomplete_upto = 0;
-        if let Some(instead) = self.state_instead_of(&set, seen.as_deref()).map_err(RequestError::Storage)? {
+        if let Some(instead) = self.state_instead_of_current(seen.as_deref()) {
             let issuer = self.context.issuer(self.position().slice());
             // A new dot must not cover those that the state lacks, and a new increment must not continue their run.
-            if !instead.context().descends_for(issuer.actor(), set.context()) {
+            let lacks_own_dots = !instead.context().descends_for(issuer.actor(), set.context());
+            // A former owner may have minted some during the renewal, and then handed off its row.
+            let may_have_handed_off = self.operation.before_renewal.is_some() && self.may_hold_dead_versions();
+            if lacks_own_dots || may_have_handed_off {
                 self.incomplete_upto = issuer.issued();
             }
             set = instead;
@@ -166,25 +169,15 @@ impl<S: Storage> Coordinator<'_, S> {
         Ok((set, seen))
     }
 
-    /// Returns the state to build on if that must not be `set`, the current one.
-    fn state_instead_of(
-        &self,
-        set: &SiblingSet,
-        seen: Option<&SiblingSet>,
-    ) -> Result<Option<SiblingSet>, StorageError> {
+    /// Returns the state to build on if that must not be the current one.
+    fn state_instead_of_current(&self, seen: Option<&SiblingSet>) -> Option<SiblingSet> {
         if self.operation.request.change().is_some() && seen.is_some() && self.may_hold_dead_versions() {
-            return Ok(seen.cloned());
+            return seen.cloned();
         }
         // What has arrived since a renewal was requested may be the client's next write, which must stay concurrent.
-        let Some(before) = &self.operation.before_renewal else { return Ok(None) };
-        if self.local_set.as_ref().is_some_and(|local| local.context() == before.held.context()) {
-            return Ok(None);
-        }
-        let mut state = self.context.strip(self.position(), set, &before.held).into_owned();
-        if let Some(seen) = seen {
-            rows::merge(&mut state, seen)?;
-        }
-        Ok(Some(state))
+        let before = self.operation.before_renewal.as_ref()?;
+        let is_overtaken = self.local_set.as_ref().is_none_or(|local| *local.context() != before.held);
+        is_overtaken.then(|| before.state.clone())
     }
 
     pub(super) fn next_dot(&mut self, set: &SiblingSet, replaces: &VersionVector) -> Result<FreshDot, MintError> {
@@ -302,7 +295,7 @@ impl<S: Storage> Coordinator<'_, S> {
     }
 
     /// Returns the local set merged with `seen`, and `seen` stripped of dead versions.
-    fn merge_with_local<'a>(
+    pub(super) fn merge_with_local<'a>(
         &mut self,
         seen: Option<&'a SiblingSet>,
     ) -> Result<(SiblingSet, Option<Cow<'a, SiblingSet>>), StorageError> {

@@ -162,14 +162,14 @@ fn the_expiry_index_forces_no_fsync() {
 
 const DAY_MS: i64 = 86_400_000;
 /// Longer than both the steady-clock period and two rounds of garbage collection.
-const LONG_MS: u64 = 5_000;
+pub(super) const LONG_MS: u64 = 5_000;
 
-/// Starts three nodes that collect garbage within seconds.
-fn collecting() -> (Cluster, Key) {
-    let (mut cluster, key) = start(&["a", "b", "c"]);
+/// Starts nodes that collect garbage within seconds.
+pub(super) fn collecting(names: &[&str]) -> (Cluster, Key) {
+    let (mut cluster, key) = start(names);
     cluster.config.repair.collect_interval = Duration::from_millis(640);
     cluster.config.repair.collect_after = Duration::from_secs(2);
-    ["a", "b", "c"].into_iter().for_each(|name| cluster.restart(name));
+    names.iter().for_each(|name| cluster.restart(name));
     (cluster, key)
 }
 
@@ -185,7 +185,7 @@ fn listed(cluster: &mut Cluster, at: &str, key: &Key) -> Result<Vec<String>, Lis
 
 #[test]
 fn the_first_write_with_a_ttl_waits_until_the_clock_is_compared() {
-    let (mut cluster, key) = collecting();
+    let (mut cluster, key) = collecting(&["a", "b", "c"]);
     cluster.loses = |message| matches!(message, ShardMessage::Collection(_));
     set_clock(&mut cluster, "a", -DAY_MS);
     check(&mut cluster, "a", with_ttl(3_600, put(&key, "1")), "not_ready");
@@ -199,7 +199,7 @@ fn the_first_write_with_a_ttl_waits_until_the_clock_is_compared() {
 
 #[test]
 fn clocks_that_are_all_ahead_for_a_moment_destroy_nothing() {
-    let (mut cluster, key) = collecting();
+    let (mut cluster, key) = collecting(&["a", "b", "c"]);
     check(&mut cluster, "a", with_ttl(3_600, put(&key, "1")), "1");
     cluster.run(LONG_MS);
     set_all_clocks(&mut cluster, DAY_MS);
@@ -211,7 +211,7 @@ fn clocks_that_are_all_ahead_for_a_moment_destroy_nothing() {
 
 #[test]
 fn writes_after_clocks_were_all_ahead_for_long_live_for_their_ttl() {
-    let (mut cluster, key) = collecting();
+    let (mut cluster, key) = collecting(&["a", "b", "c"]);
     let slice = Position::of(&key).slice();
     let other = keys(&cluster).skip(1).find(|other| Position::of(other).slice() == slice).expect("there are many");
     let has_row =
@@ -235,7 +235,7 @@ fn writes_after_clocks_were_all_ahead_for_long_live_for_their_ttl() {
 #[test]
 fn one_clock_that_is_ahead_hides_no_value_from_a_list() {
     for is_partitioned in [false, true] {
-        let (mut cluster, key) = collecting();
+        let (mut cluster, key) = collecting(&["a", "b", "c"]);
         let whole = Ok(Vec::from([String::from("1")]));
         check(&mut cluster, "a", with_ttl(3_600, of(3, put(&key, "1"))), "1");
         cluster.silent(if is_partitioned { &["a"] } else { &[] });
@@ -294,7 +294,7 @@ fn the_only_replica_is_not_dropped_by_a_clock_that_cannot_be_compared() {
 #[test]
 fn one_wrong_clock_lets_no_retry_undo_a_deletion() {
     for (wrong, ahead_ms) in [("a", DAY_MS), ("c", DAY_MS), ("a", -600_000), ("c", -600_000)] {
-        let (mut cluster, key) = collecting();
+        let (mut cluster, key) = collecting(&["a", "b", "c"]);
         set_clock(&mut cluster, wrong, ahead_ms);
         cluster.run(LONG_MS);
         check(&mut cluster, "a", idempotent(&key, "once", 1), "once");
@@ -308,7 +308,7 @@ fn one_wrong_clock_lets_no_retry_undo_a_deletion() {
 
 #[test]
 fn a_clock_that_has_not_been_compared_yet_expires_no_idempotency_key() {
-    let (mut cluster, key) = collecting();
+    let (mut cluster, key) = collecting(&["a", "b", "c"]);
     check(&mut cluster, "a", of(3, idempotent(&key, "once", 1)), "once");
     check(&mut cluster, "a", of(3, put(&key, "2")), "2");
     cluster.loses = |message| matches!(message, ShardMessage::Collection(_));
@@ -319,7 +319,7 @@ fn a_clock_that_has_not_been_compared_yet_expires_no_idempotency_key() {
 #[test]
 fn owners_that_cannot_compare_their_clocks_remember_the_latest_idempotency_keys() {
     for (first, then) in [("a", "c"), ("c", "a")] {
-        let (mut cluster, key) = collecting();
+        let (mut cluster, key) = collecting(&["a", "b", "c"]);
         cluster.loses = |message| matches!(message, ShardMessage::Collection(_));
         set_all_clocks(&mut cluster, DAY_MS);
         for number in 0..=limits::REQUESTS_REMEMBERED_MAX as u128 {

@@ -1,6 +1,7 @@
 //! Tests of writes that are held up until their clients have given up, and of the order of a Redis key's changes.
 
 use super::changes::{parse, shown, with_strategy};
+use super::expiry::{LONG_MS, collecting};
 use super::*;
 use crate::error::RequestError;
 
@@ -185,6 +186,28 @@ fn a_renewed_change_keeps_a_put_that_its_coordinator_has_minted_meanwhile() {
     cluster.step("a", response);
     cluster.run(1_000);
     assert_eq!(run(&mut cluster, "b", &key, "get"), "8");
+}
+
+/// The version that the delete has read is replaced meanwhile. Below the GC watermark, it then looks like a dead one.
+#[test]
+fn a_renewed_delete_resets_an_old_counter_that_is_incremented_meanwhile() {
+    let (mut cluster, key) = collecting(&FIVE);
+    run(&mut cluster, "a", &key, "add 40");
+    let slice = Position::of(&key).slice();
+    let owners = |key: &Key| cluster.rings.ring().preference_list(Position::of(key)).primaries().to_vec();
+    let mut others = (0..).map(|number| Key::new(&format!("other-{number}")).expect("a valid key"));
+    let other = others.find(|other| Position::of(other).slice() == slice && owners(other) == owners(&key));
+    let other = other.expect("there are many keys");
+    run(&mut cluster, "a", &other, "put 1");
+    run(&mut cluster, "a", &other, "delete");
+    cluster.run(LONG_MS);
+    assert!(!cluster.shards[&node("a")].gc_watermark(slice).is_empty());
+
+    let (_, response) = hold_renewal(&mut cluster, &key, "delete");
+    run(&mut cluster, "b", &key, "add 1");
+    cluster.step("a", response);
+    cluster.run(1_000);
+    assert_eq!(run(&mut cluster, "b", &key, "get"), "1");
 }
 
 /// The change is delayed, gets its lease while it reads, and then finds its client's next write.
