@@ -11,7 +11,7 @@ use crate::limits;
 pub struct FreshDot {
     dot: Dot,
     remembered_after: u64,
-    /// The counter of an earlier write of the key that the store does not hold yet, or 0.
+    /// The counter of an earlier write of the key that the set lacks, or 0.
     skipped: u64,
 }
 
@@ -27,9 +27,9 @@ impl FreshDot {
         Self { remembered_after: self.remembered_after.max(upto), ..self }
     }
 
-    /// Returns the same dot, for a write that must not cover the actor's undecided write with this counter.
-    pub(crate) const fn skipping(self, skipped: u64) -> Self {
-        Self { skipped, ..self }
+    /// Returns the same dot, for a write that must not cover the actor's concurrent write with this counter.
+    pub(crate) fn skipping(self, skipped: u64) -> Self {
+        Self { skipped: self.skipped.max(skipped), ..self }
     }
 
     pub(super) const fn skipped(&self) -> u64 {

@@ -12,7 +12,7 @@ use core::{iter, mem};
 
 use super::coordination::{AppliedChange, Coordination, Write};
 use super::coordinator::Coordinator;
-use super::mint::{MintError, Minted};
+use super::mint::{MintError, Minted, MissingDots};
 use crate::causality::{
     Content, Counter, Dot, FreshDot, IdempotencyKey, Latest, Part, SiblingSet, Version, VersionVector,
 };
@@ -223,13 +223,17 @@ impl<S: Storage> Coordinator<'_, S> {
         // A single node gets a new actor at each start, and no other store continues the runs of its former ones.
         let earlier =
             usable.last_run(|first| first.actor == dot.actor || self.context.decides_alone(self.position().slice()));
-        let complete = usable.complete_run(fresh);
+        let missing_upto = match self.missing_dots {
+            MissingDots::None => 0,
+            MissingDots::Stored(upto) | MissingDots::Unknown(upto) => upto,
+        };
+        let complete = usable.complete_run(fresh.forgetting(missing_upto));
         planted!(self.context.bugs(), ContinueRunAfterCrash, complete = complete.or(earlier));
         let run = match (complete, earlier) {
             (Some(run), _) => run,
             // This store, or the state that the change builds on, may lack the end of the run. Continuing without it
             // would make a merge drop those increments.
-            (None, Some(run)) if self.incomplete_upto == 0 && self.may_resume_run(state.runs())? => run,
+            (None, Some(run)) if missing_upto == 0 && self.may_resume_run(state.runs())? => run,
             _ if state.runs() >= limits::COUNTER_RUNS_MAX => return Err(RequestError::CounterFull.into()),
             _ => dot,
         };

@@ -8,6 +8,7 @@ use core::mem;
 use core::time::Duration;
 
 use super::coordination::{Coordination, Stage};
+use super::mint::MissingDots;
 use super::quorum::{KeyRouting, Reach};
 use super::retry;
 use super::shared_state::SharedState;
@@ -39,8 +40,7 @@ pub(super) struct Coordinator<'a, S> {
     /// The locally stored set at the time of minting. It is cached until the local write, so that the row is read only
     /// once.
     pub(super) local_set: Option<SiblingSet>,
-    /// The counter up to which the set that is being written may lack dots of this store, or 0 if it has them all.
-    pub(super) incomplete_upto: u64,
+    pub(super) missing_dots: MissingDots,
 }
 
 impl<S: Storage> Coordinator<'_, S> {

@@ -32,6 +32,17 @@ pub(super) enum Minted {
     Nothing,
 }
 
+/// The dots of this store that are not in the state on which a write builds. A new dot must not cover them, and a new
+/// increment must not continue their run.
+#[derive(Clone, Copy)]
+pub(super) enum MissingDots {
+    None,
+    /// The local replica has them, and this is the last one.
+    Stored(u64),
+    /// Any dot up to this one may be missing.
+    Unknown(u64),
+}
+
 /// The reason why no dot was minted. No state changes.
 pub(super) enum MintError {
     LeaseNeeded {
@@ -153,28 +164,32 @@ impl<S: Storage> Coordinator<'_, S> {
     ) -> Result<(SiblingSet, Option<Cow<'a, SiblingSet>>), RequestError> {
         let (mut set, seen) = self.merge_with_local(seen).map_err(RequestError::Storage)?;
         self.context.notice_unstored();
-        self.incomplete_upto = 0;
-        if let Some(instead) = self.state_instead_of_current(seen.as_deref()) {
-            let issuer = self.context.issuer(self.position().slice());
-            // A new dot must not cover those that the state lacks, and a new increment must not continue their run.
-            let lacks_own_dots = !instead.context().descends_for(issuer.actor(), set.context());
-            // A former owner may have minted some during the renewal, and then handed off its row.
-            let may_have_handed_off = self.operation.before_renewal.is_some() && self.may_hold_dead_versions();
-            if lacks_own_dots || may_have_handed_off {
-                self.incomplete_upto = issuer.issued();
+        self.missing_dots = MissingDots::None;
+        let issuer = self.context.issuer(self.position().slice());
+        let has_own_dots_of =
+            |one: &SiblingSet, other: &SiblingSet| one.context().descends_for(issuer.actor(), other.context());
+        let is_change = self.operation.request.change().is_some();
+        if let Some(seen) = seen.as_deref().filter(|_| is_change && self.may_hold_dead_versions()) {
+            if !has_own_dots_of(seen, &set) {
+                self.missing_dots = MissingDots::Unknown(issuer.issued());
             }
-            set = instead;
+            set = seen.clone();
+        } else if let Some(earlier) = self.overtaken_state() {
+            if !has_own_dots_of(&set, &earlier) {
+                // The row has been handed off, possibly with dots that were minted during the renewal.
+                self.missing_dots = MissingDots::Unknown(issuer.issued());
+            } else if !has_own_dots_of(&earlier, &set) {
+                self.missing_dots = MissingDots::Stored(set.context().get(issuer.actor()));
+            }
+            set = earlier;
         }
         self.context.prune_idempotency_keys(&mut set);
         Ok((set, seen))
     }
 
-    /// Returns the state to build on if that must not be the current one.
-    fn state_instead_of_current(&self, seen: Option<&SiblingSet>) -> Option<SiblingSet> {
-        if self.operation.request.change().is_some() && seen.is_some() && self.may_hold_dead_versions() {
-            return seen.cloned();
-        }
-        // What has arrived since a renewal was requested may be the client's next write, which must stay concurrent.
+    /// Returns the key's state as of the write's request for a renewal, if the local replica has changed since. What
+    /// has arrived may be the client's next write, which must stay concurrent.
+    fn overtaken_state(&self) -> Option<SiblingSet> {
         let before = self.operation.before_renewal.as_ref()?;
         let is_overtaken = self.local_set.as_ref().is_none_or(|local| *local.context() != before.held);
         is_overtaken.then(|| before.state.clone())
@@ -183,7 +198,11 @@ impl<S: Storage> Coordinator<'_, S> {
     pub(super) fn next_dot(&mut self, set: &SiblingSet, replaces: &VersionVector) -> Result<FreshDot, MintError> {
         let slice = self.position().slice();
         match self.context.next_dot(slice, &self.operation.request.key, set, replaces) {
-            Ok(fresh) => Ok(fresh.forgetting(self.incomplete_upto)),
+            Ok(fresh) => Ok(match self.missing_dots {
+                MissingDots::None => fresh,
+                MissingDots::Stored(last) => fresh.skipping(last),
+                MissingDots::Unknown(upto) => fresh.forgetting(upto),
+            }),
             Err(IssueError::LeaseNeeded { upto }) => Err(MintError::LeaseNeeded { slice, upto }),
             Err(error @ IssueError::Exhausted) => {
                 Err(RequestError::Storage(StorageError::Io(error.to_string())).into())

@@ -35,6 +35,7 @@ use core::mem;
 use self::coordination::{CombinedWrite, Coordination, Origin, Stage};
 use self::coordinator::Coordinator;
 pub(super) use self::forwarding::ForwardHeader;
+use self::mint::MissingDots;
 use self::quorum::KeyRouting;
 pub(super) use self::quorum::Reach;
 use self::shared_state::SharedState;
@@ -190,7 +191,7 @@ impl Requests {
             operation,
             is_busy,
             local_set: None,
-            incomplete_upto: 0,
+            missing_dots: MissingDots::None,
         });
         if matches!(operation.stage, Stage::Finished) {
             self.operations.remove(&id);
