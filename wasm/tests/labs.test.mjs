@@ -9,6 +9,7 @@ const path = process.env.QUORATE_PACKAGE;
 if (!path) throw new Error("QUORATE_PACKAGE is not set: run `cargo xtask test --only wasm`");
 const { runLab } = await import(pathToFileURL(join(path, "node.js")).href);
 
+const IS_EXHAUSTIVE = "EXHAUSTIVE_TESTS" in process.env;
 const SEEDS = Number(process.env.QUORATE_LAB_SEEDS ?? 5);
 const source = (name) => readFileSync(new URL(`labs/${name}.js`, import.meta.url), "utf8");
 
@@ -63,7 +64,10 @@ for (const [lab, names] of Object.entries(CORRECT)) {
   }
 }
 
-for (const [lab, name, mistake, right, wrong, reason] of WRONG) {
+/** Usually the last two mistakes of each lab. */
+const isTried = (row) => IS_EXHAUSTIVE || WRONG.filter(([lab]) => lab === row[0]).slice(-2).includes(row);
+
+for (const [lab, name, mistake, right, wrong, reason] of WRONG.filter(isTried)) {
   test(`${lab}: a node that ${mistake} fails`, async () => {
     assert.ok(source(name).includes(right));
     const { passed, failure } = await runLab(lab, source(name).replace(right, wrong));

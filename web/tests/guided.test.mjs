@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { readdir, readFile } from "node:fs/promises";
 import { describe, test } from "node:test";
 import { audit } from "./axe.mjs";
-import { open } from "./harness.mjs";
+import { IS_EXHAUSTIVE, open } from "./harness.mjs";
 import { shared } from "./pages.mjs";
 
 const PROJECTOR = { viewport: { width: 1280, height: 720 } };
@@ -58,10 +58,12 @@ async function assertFits(page, what) {
 
 describe("every step is true, and fits each screen", () => {
   IDS.forEach((id, index) => {
+    const { steps, lessons } = demos[id];
+    const isNewView = id === IDS.find((other) => demos[other].steps.at(-1).view === steps.at(-1).view);
+    // Usually one demo for each view: `rehearsal` plays the steps of all.
+    if (!isNewView && !IS_EXHAUSTIVE) return;
     test(id, () =>
       visit({ ...PHONE, colorScheme: index % 2 ? "dark" : "light" }, `#demo=${id}`, async (page) => {
-        const { steps, lessons } = demos[id];
-        const isNewView = id === IDS.find((other) => demos[other].steps.at(-1).view === steps.at(-1).view);
         for (let step = 1; step <= steps.length; step += 1) {
           await shows(page, step);
           const { question } = steps[step - 1];
@@ -243,7 +245,7 @@ describe("a teacher's own demo", () => {
 test("time can be dragged back and forth through a step", () =>
   visit(LAPTOP, "#demo=quorums&slide=3", async (page) => {
     await shows(page, 3);
-    const drawing = page.locator("#sheet-about");
+    const drawing = page.locator("#sheet-about:not(:empty)");
     const atEnd = await drawing.textContent();
     const slider = page.getByRole("slider", { name: "Time in this step" });
     await slider.press("Home");

@@ -21,7 +21,7 @@ use crate::support::workspace::{Workspace, this_binary};
 
 #[derive(Args)]
 pub(crate) struct Options {
-    /// Add the exhaustive repetitions: more seeds, every variant in the browser, other systems
+    /// Add the exhaustive repetitions: more seeds, every variant in the browser, rustdoc, other systems
     #[arg(long)]
     all: bool,
 
@@ -91,8 +91,6 @@ enum Phase {
     Simulations,
     /// One after another, once the tests are built.
     Tests,
-    /// Last and alone, because other load would make it flaky.
-    Undisturbed,
 }
 
 pub(crate) fn run(workspace: &Workspace, progress: &mut Progress, options: &Options) -> Result<ExitCode> {
@@ -131,7 +129,6 @@ fn run_all(workspace: &Workspace, progress: &mut Progress, depth: Depth) -> Resu
     background.extend(steps(Phase::Simulations).map(|step| Background::start(vec![command(step)])));
     steps(Phase::Tests).for_each(|step| step.check(workspace, progress, depth));
     background.into_iter().for_each(|running| running.finish(progress));
-    steps(Phase::Undisturbed).for_each(|step| step.check(workspace, progress, depth));
     Ok(())
 }
 
@@ -168,16 +165,16 @@ impl Step {
             | Self::Demo
             | Self::Serve
             | Self::Deploy
-            | Self::Torture => Phase::Tests,
-            Self::Browser => Phase::Undisturbed,
+            | Self::Torture
+            | Self::Browser => Phase::Tests,
         }
     }
 
     /// Returns the least depth that includes the step.
     const fn depth(self) -> Depth {
         match self {
-            // It repeats the type check for other systems.
-            Self::Cross => Depth::Exhaustive,
+            // They repeat the type check: for the documentation, and for other systems.
+            Self::Doc | Self::Cross => Depth::Exhaustive,
             _ => Depth::Usual,
         }
     }
