@@ -11,8 +11,8 @@ use alloc::vec::Vec;
 use core::{iter, mem};
 
 use super::coordination::{AppliedChange, Coordination, Write};
-use super::coordinator::Coordinator;
-use super::mint::{MintError, Minted, MissingDots};
+use super::coordinator::{Coordinator, MissingDots};
+use super::mint::{MintError, Minted};
 use crate::causality::{
     Content, Counter, Dot, FreshDot, IdempotencyKey, Latest, Part, SiblingSet, Version, VersionVector,
 };

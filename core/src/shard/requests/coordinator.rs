@@ -8,7 +8,6 @@ use core::mem;
 use core::time::Duration;
 
 use super::coordination::{Coordination, Stage};
-use super::mint::MissingDots;
 use super::quorum::{KeyRouting, Reach};
 use super::retry;
 use super::shared_state::SharedState;
@@ -41,6 +40,17 @@ pub(super) struct Coordinator<'a, S> {
     /// once.
     pub(super) local_set: Option<SiblingSet>,
     pub(super) missing_dots: MissingDots,
+}
+
+/// The dots of this store that are not in the state on which a write builds. A new dot must not cover them, and a new
+/// increment must not continue their run.
+#[derive(Clone, Copy)]
+pub(super) enum MissingDots {
+    None,
+    /// The local replica has them, and this is the last one.
+    Stored(u64),
+    /// Any dot up to this one may be missing.
+    Unknown(u64),
 }
 
 impl<S: Storage> Coordinator<'_, S> {

@@ -7,7 +7,7 @@ use alloc::string::ToString;
 use alloc::vec::Vec;
 
 use super::coordination::Write;
-use super::coordinator::Coordinator;
+use super::coordinator::{Coordinator, MissingDots};
 use crate::causality::{
     Content, Counter, Dot, FreshDot, IdempotencyKey, IssueError, SiblingSet, Timestamp, UpdateError, Version,
     VersionVector,
@@ -30,17 +30,6 @@ pub(super) enum Minted {
     Write(Box<Write>),
     /// The changes are rejected, or have no effect on a key that was never written.
     Nothing,
-}
-
-/// The dots of this store that are not in the state on which a write builds. A new dot must not cover them, and a new
-/// increment must not continue their run.
-#[derive(Clone, Copy)]
-pub(super) enum MissingDots {
-    None,
-    /// The local replica has them, and this is the last one.
-    Stored(u64),
-    /// Any dot up to this one may be missing.
-    Unknown(u64),
 }
 
 /// The reason why no dot was minted. No state changes.

@@ -33,9 +33,8 @@ use alloc::vec::Vec;
 use core::mem;
 
 use self::coordination::{CombinedWrite, Coordination, Origin, Stage};
-use self::coordinator::Coordinator;
+use self::coordinator::{Coordinator, MissingDots};
 pub(super) use self::forwarding::ForwardHeader;
-use self::mint::MissingDots;
 use self::quorum::KeyRouting;
 pub(super) use self::quorum::Reach;
 use self::shared_state::SharedState;
