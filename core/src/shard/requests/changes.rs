@@ -176,6 +176,10 @@ impl<S: Storage> Coordinator<'_, S> {
         // Timestamps increase from here even if the clock is behind, because they order TTLs and the values of a field.
         let mut last = plan.after;
         if let Some(increment) = plan.increment {
+            // This store may have extended its run since. A new run for each such race would fill the counter.
+            if matches!(self.missing_dots, MissingDots::Stored(_)) {
+                return Err(MintError::RenewalNeeded);
+            }
             let fresh = self.next_dot_of(batch)?;
             last = last.next();
             if !plan.is_backdated {
@@ -223,17 +227,14 @@ impl<S: Storage> Coordinator<'_, S> {
         // A single node gets a new actor at each start, and no other store continues the runs of its former ones.
         let earlier =
             usable.last_run(|first| first.actor == dot.actor || self.context.decides_alone(self.position().slice()));
-        let missing_upto = match self.missing_dots {
-            MissingDots::None => 0,
-            MissingDots::Stored(upto) | MissingDots::Unknown(upto) => upto,
-        };
-        let complete = usable.complete_run(fresh.forgetting(missing_upto));
+        let lacks_own_dots = !matches!(self.missing_dots, MissingDots::None);
+        let complete = usable.complete_run(fresh);
         planted!(self.context.bugs(), ContinueRunAfterCrash, complete = complete.or(earlier));
         let run = match (complete, earlier) {
             (Some(run), _) => run,
             // This store, or the state that the change builds on, may lack the end of the run. Continuing without it
             // would make a merge drop those increments.
-            (None, Some(run)) if missing_upto == 0 && self.may_resume_run(state.runs())? => run,
+            (None, Some(run)) if !lacks_own_dots && self.may_resume_run(state.runs())? => run,
             _ if state.runs() >= limits::COUNTER_RUNS_MAX => return Err(RequestError::CounterFull.into()),
             _ => dot,
         };

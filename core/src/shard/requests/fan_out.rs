@@ -41,10 +41,10 @@ const RETRY_SOON: Duration = Duration::from_millis(20);
 
 impl<S: Storage> Coordinator<'_, S> {
     pub(super) fn begin_reading(&mut self) {
-        self.end_renewals();
         let requirements = match self.operation.request.operation {
             Operation::Get => self.operation.requirements(),
             Operation::Write { .. } | Operation::Change { .. } => {
+                self.end_renewals();
                 self.operation.pre_read_requirements(self.view.replication(), self.context.bugs())
             }
         };
@@ -78,6 +78,10 @@ impl<S: Storage> Coordinator<'_, S> {
                 if let Err(error) = self.context.lease(slice, upto) {
                     self.forward_or_fail(RequestError::Storage(error));
                 }
+            }
+            Err(MintError::RenewalNeeded) => {
+                self.end_renewals();
+                self.begin_renewing(seen);
             }
             Err(MintError::ConfirmationNeeded) => self.begin_confirming(seen),
             Err(MintError::BackgroundReadNeeded) => {

@@ -38,6 +38,8 @@ pub(super) enum MintError {
         slice: Slice,
         upto: u64,
     },
+    /// The write cannot take effect as of its request for a renewal, and must ask again.
+    RenewalNeeded,
     /// The write should read all owners first.
     ConfirmationNeeded,
     /// The owners in all regions should be read, for a later write.

@@ -171,21 +171,27 @@ fn a_renewed_change_does_not_build_on_what_has_expired_while_it_waited() {
 }
 
 #[test]
-fn a_renewed_change_keeps_a_put_that_its_coordinator_has_minted_meanwhile() {
-    let (mut cluster, key) = with_strategy(&FIVE, Strategy::Siblings);
-    run(&mut cluster, "a", &key, "add 5");
-    let (_, response) = hold_renewal(&mut cluster, &key, "add 1");
-    // A put with a context does not queue behind the change.
-    let context = cluster.send_request("a", get(&key)).expect("it is read").context;
-    let mut overwrite = put(&key, "7");
-    if let Operation::Write { context: own, .. } = &mut overwrite.operation {
-        *own = Some(context);
+fn a_renewed_change_keeps_a_put_that_its_coordinator_has_minted_meanwhile_and_starts_no_run() {
+    for (late, expected) in [("add 1", "8"), ("expire 60", "7")] {
+        let (mut cluster, key) = with_strategy(&FIVE, Strategy::Siblings);
+        run(&mut cluster, "a", &key, "add 5");
+        let (token, response) = hold_renewal(&mut cluster, &key, late);
+        // A put with a context does not queue behind the change.
+        let context = cluster.send_request("a", get(&key)).expect("it is read").context;
+        let mut overwrite = put(&key, "7");
+        if let Operation::Write { context: own, .. } = &mut overwrite.operation {
+            *own = Some(context);
+        }
+        cluster.request("a", overwrite);
+        cluster.run(10);
+        cluster.loses = |_| false;
+        cluster.step("a", response);
+        cluster.run(100);
+        assert!(cluster.replies[&token].is_ok(), "{late}");
+        assert_eq!(run(&mut cluster, "b", &key, "get"), expected, "{late}");
+        let stored = cluster.shards[&node("a")].peek(&key).expect("the disk can be read");
+        assert_eq!(stored.counter().runs(), 1, "{late}");
     }
-    cluster.request("a", overwrite);
-    cluster.run(10);
-    cluster.step("a", response);
-    cluster.run(1_000);
-    assert_eq!(run(&mut cluster, "b", &key, "get"), "8");
 }
 
 /// The version that the delete has read is replaced meanwhile. Below the GC watermark, it then looks like a dead one.
