@@ -176,9 +176,9 @@ impl<S: Storage> Coordinator<'_, S> {
         // Timestamps increase from here even if the clock is behind, because they order TTLs and the values of a field.
         let mut last = plan.after;
         if let Some(increment) = plan.increment {
-            // This store may have extended its run since. A new run for each such race would fill the counter.
+            // A new run for each such race would fill the counter.
             if matches!(self.missing_dots, MissingDots::Stored(_)) {
-                return Err(MintError::RenewalNeeded);
+                return Err(MintError::RunOutdated);
             }
             let fresh = self.next_dot_of(batch)?;
             last = last.next();

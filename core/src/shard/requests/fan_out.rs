@@ -79,10 +79,7 @@ impl<S: Storage> Coordinator<'_, S> {
                     self.forward_or_fail(RequestError::Storage(error));
                 }
             }
-            Err(MintError::RenewalNeeded) => {
-                self.end_renewals();
-                self.begin_renewing(seen);
-            }
+            Err(MintError::RunOutdated) => self.catch_up_with_run(seen),
             Err(MintError::ConfirmationNeeded) => self.begin_confirming(seen),
             Err(MintError::BackgroundReadNeeded) => {
                 self.begin_background_read();

@@ -8,12 +8,14 @@ use core::{iter, mem};
 use super::Requests;
 use super::coordination::{BeforeRenewal, CombinedWrite, Coordination, Origin, Purpose, Removable, Renewing, Stage};
 use super::coordinator::Coordinator;
-use crate::causality::SiblingSet;
+use crate::causality::{SiblingSet, Timestamp};
+use crate::change::{Change, Edit, Expiry};
 use crate::error::RequestError;
 use crate::id::{NodeId, Token};
 use crate::lease::{Lease, RENEWAL_RETRY, Renewal, Term};
 use crate::message::ShardMessage;
 use crate::planted::planted;
+use crate::request::Request;
 use crate::shard::store::Context;
 use crate::storage::{Storage, StorageError};
 use crate::time::{Time, WallTime};
@@ -116,10 +118,38 @@ impl<S: Storage> Coordinator<'_, S> {
         Ok(BeforeRenewal {
             held: local.context().clone(),
             timestamp: self.next_timestamp(),
-            time: self.context.expiry_clock(),
+            time: self.effective_time(),
             removable: self.removable(&state),
             state,
         })
+    }
+
+    /// Moves a renewed increment behind what this store has written meanwhile, so that it can continue its run.
+    pub(super) fn catch_up_with_run(&mut self, seen: Option<SiblingSet>) {
+        // Any other effect could undo its client's next write. Increments cannot, and asking again would starve them on
+        // a busy counter.
+        if !self.only_increments() {
+            self.end_renewals();
+            return self.begin_renewing(seen);
+        }
+        let mut before = match self.before_renewal(seen.as_ref()) {
+            Ok(before) => before,
+            Err(error) => return self.forward_or_fail(RequestError::Storage(error)),
+        };
+        // A run has only the timestamp of its last increment. An older one would let an earlier put hide the counter.
+        let counter = before.state.counter();
+        let actor = self.context.issuer(self.position().slice()).actor();
+        let own = counter.generations().filter(|(run, ..)| run.actor == actor);
+        before.timestamp = own.filter_map(|(.., latest)| latest).fold(before.timestamp, Timestamp::max);
+        self.operation.before_renewal = Some(Box::new(before));
+        self.begin_writing(seen);
+    }
+
+    fn only_increments(&self) -> bool {
+        let combined = self.operation.combined.iter().map(|other| &other.request);
+        let mut changes = iter::once(&self.operation.request).chain(combined).map(Request::change);
+        changes
+            .all(|change| matches!(change, Some(Change { edit: Edit::Add(_), expiry: Expiry::Keep, replace: false })))
     }
 
     fn removable(&self, state: &SiblingSet) -> Removable {

@@ -38,8 +38,8 @@ pub(super) enum MintError {
         slice: Slice,
         upto: u64,
     },
-    /// The write cannot take effect as of its request for a renewal, and must ask again.
-    RenewalNeeded,
+    /// This store has written the key during the renewal of an increment, whose run may have grown.
+    RunOutdated,
     /// The write should read all owners first.
     ConfirmationNeeded,
     /// The owners in all regions should be read, for a later write.

@@ -172,7 +172,8 @@ fn a_renewed_change_does_not_build_on_what_has_expired_while_it_waited() {
 
 #[test]
 fn a_renewed_change_keeps_a_put_that_its_coordinator_has_minted_meanwhile_and_starts_no_run() {
-    for (late, expected) in [("add 1", "8"), ("expire 60", "7")] {
+    for (late, expected, asks_again) in [("add 1", "8", false), ("add 1 ttl 60", "8", true), ("expire 60", "7", false)]
+    {
         let (mut cluster, key) = with_strategy(&FIVE, Strategy::Siblings);
         run(&mut cluster, "a", &key, "add 5");
         let (token, response) = hold_renewal(&mut cluster, &key, late);
@@ -185,13 +186,35 @@ fn a_renewed_change_keeps_a_put_that_its_coordinator_has_minted_meanwhile_and_st
         cluster.request("a", overwrite);
         cluster.run(10);
         cluster.loses = |_| false;
+        let asked = cluster.count_sent(is_renewal);
         cluster.step("a", response);
         cluster.run(100);
+        assert_eq!(cluster.count_sent(is_renewal) > asked, asks_again, "{late}");
         assert!(cluster.replies[&token].is_ok(), "{late}");
         assert_eq!(run(&mut cluster, "b", &key, "get"), expected, "{late}");
         let stored = cluster.shards[&node("a")].peek(&key).expect("the disk can be read");
         assert_eq!(stored.counter().runs(), 1, "{late}");
     }
+}
+
+/// Increments for all regions have their own queue, so the coordinator mints others while one waits for its lease.
+#[test]
+fn a_renewed_increment_follows_those_of_its_coordinator_in_their_run() {
+    let (mut cluster, key) = with_strategy(&FIVE, Strategy::Siblings);
+    run(&mut cluster, "a", &key, "add 4");
+    let (token, response) = hold_renewal(&mut cluster, &key, "add 1");
+    cluster.step("a", Input::RequestInAllRegions { token: Token(u64::MAX), request: parse(&key, "add 2") });
+    cluster.run(10);
+    let runs = |cluster: &Cluster| -> Vec<_> {
+        cluster.shards[&node("a")].peek(&key).expect("the disk can be read").counter().generations().collect()
+    };
+    let [(name, _, overtaker)] = runs(&cluster)[..] else { panic!("only `a` has incremented") };
+    cluster.step("a", response);
+    cluster.run(100);
+    assert_eq!(cluster.replies.get(&token).map(shown).as_deref(), Some("7"), "it needs no second renewal");
+    let [(continued, _, latest)] = runs(&cluster)[..] else { panic!("it has started another run") };
+    assert_eq!(continued, name);
+    assert!(latest > overtaker, "an older timestamp would let an earlier put hide the counter");
 }
 
 /// The version that the delete has read is replaced meanwhile. Below the GC watermark, it then looks like a dead one.
