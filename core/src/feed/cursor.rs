@@ -86,6 +86,11 @@ impl Entry {
         Self { store: store_of(routing, node), position: LogPosition::default(), state }
     }
 
+    /// Returns the entry of a node that has left. It is no gap, because the layout has counted the node as retired.
+    fn departed(self) -> Self {
+        if self.is_gap() { Self { state: LogState::Intact, ..self } } else { self }
+    }
+
     fn is_gap(&self) -> bool {
         self.state == LogState::Gap
     }
@@ -142,6 +147,12 @@ impl Cursor {
                 cursor.take_over(routing, node, *entry);
             }
         }
+        if cursor.retired_since(routing) > 0 {
+            // A node that has left may return. Read from its start, its log would count as a second gap.
+            for (node, entry) in self.stores.iter() {
+                cursor.stores.entry(*node).or_insert_with(|| entry.departed());
+            }
+        }
         cursor.check_gaps(routing)?;
         Ok(cursor)
     }
@@ -150,10 +161,7 @@ impl Cursor {
     fn take_over(&mut self, routing: &RoutingSnapshot, node: &NodeId, mut entry: Entry) {
         let is_new_store = entry.store != store_of(routing, node);
         if !stays(routing, node) {
-            // The layout has counted it as retired.
-            if entry.is_gap() {
-                entry.state = LogState::Intact;
-            }
+            entry = entry.departed();
         } else if entry.state == LogState::Retired {
             // It has rejoined. A position in its former log would look like a lost row of a new one.
             entry.state = LogState::Intact;
@@ -208,6 +216,7 @@ impl Cursor {
     pub(super) fn clear_gaps(&mut self, routing: &RoutingSnapshot) {
         if let Ok(fresh) = Self::new(routing) {
             (self.retired, self.gap_limit) = (fresh.retired, fresh.gap_limit);
+            self.stores.retain(|node, _| fresh.stores.contains_key(node));
             for (node, entry) in self.stores.iter_mut() {
                 entry.state = fresh.stores.get(node).map(|fresh| fresh.state).unwrap_or_default();
             }
