@@ -14,7 +14,7 @@ use super::coordination::{AppliedChange, Coordination, Write};
 use super::coordinator::{Coordinator, MissingDots};
 use super::mint::{MintError, Minted};
 use crate::causality::{
-    Content, Counter, Dot, FreshDot, IdempotencyKey, Latest, Part, SiblingSet, Version, VersionVector,
+    Content, Counter, Dot, FreshDot, IdempotencyKey, Latest, Part, SiblingSet, Timestamp, Version, VersionVector,
 };
 use crate::change::{Change, Changed, Draft, Edit, Increment, NewVersion, Plan, Rules};
 use crate::error::RequestError;
@@ -185,8 +185,7 @@ impl<S: Storage> Coordinator<'_, S> {
             if !plan.is_backdated {
                 last = last.max(self.next_timestamp());
             }
-            let latest = Some(Latest { created: increment.created, timestamp: last });
-            let value = Content::Part(Part::Counter(self.incremented(increment, fresh, latest)?));
+            let value = Content::Part(Part::Counter(self.incremented(increment, fresh, last)?));
             versions.push((fresh, Version { stamp: last, value, request: None }, None));
         }
         for NewVersion { content, scope, timestamp } in plan.versions {
@@ -219,7 +218,12 @@ impl<S: Storage> Coordinator<'_, S> {
     }
 
     /// Returns the state of the counter with an increment added, to an existing run if that is safe.
-    fn incremented(&self, increment: Increment, fresh: FreshDot, latest: Option<Latest>) -> Result<Counter, MintError> {
+    fn incremented(
+        &self,
+        increment: Increment,
+        fresh: FreshDot,
+        mut timestamp: Timestamp,
+    ) -> Result<Counter, MintError> {
         let Increment { mut state, amount, created, dating } = increment;
         let dot = fresh.dot();
         // A run belongs to one generation. In that of another, the increment would expire with it.
@@ -238,7 +242,13 @@ impl<S: Storage> Coordinator<'_, S> {
             _ if state.runs() >= limits::COUNTER_RUNS_MAX => return Err(RequestError::CounterFull.into()),
             _ => dot,
         };
-        state.add(run, dot, amount, latest, dating);
+        // A renewed increment is backdated. If its run became older with it, an earlier put could hide the counter.
+        if self.operation.before_renewal.is_some()
+            && let Some((.., Some(latest))) = usable.generations().find(|(first, ..)| *first == run)
+        {
+            timestamp = timestamp.max(latest);
+        }
+        state.add(run, dot, amount, Some(Latest { created, timestamp }), dating);
         Ok(state)
     }
 

@@ -8,7 +8,7 @@ use core::{iter, mem};
 use super::Requests;
 use super::coordination::{BeforeRenewal, CombinedWrite, Coordination, Origin, Purpose, Removable, Renewing, Stage};
 use super::coordinator::Coordinator;
-use crate::causality::{SiblingSet, Timestamp};
+use crate::causality::SiblingSet;
 use crate::change::{Change, Edit, Expiry};
 use crate::error::RequestError;
 use crate::id::{NodeId, Token};
@@ -132,16 +132,10 @@ impl<S: Storage> Coordinator<'_, S> {
             self.end_renewals();
             return self.begin_renewing(seen);
         }
-        let mut before = match self.before_renewal(seen.as_ref()) {
-            Ok(before) => before,
+        match self.before_renewal(seen.as_ref()) {
+            Ok(before) => self.operation.before_renewal = Some(Box::new(before)),
             Err(error) => return self.forward_or_fail(RequestError::Storage(error)),
-        };
-        // A run has only the timestamp of its last increment. An older one would let an earlier put hide the counter.
-        let counter = before.state.counter();
-        let actor = self.context.issuer(self.position().slice()).actor();
-        let own = counter.generations().filter(|(run, ..)| run.actor == actor);
-        before.timestamp = own.filter_map(|(.., latest)| latest).fold(before.timestamp, Timestamp::max);
-        self.operation.before_renewal = Some(Box::new(before));
+        }
         self.begin_writing(seen);
     }
 

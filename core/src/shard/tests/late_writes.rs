@@ -208,13 +208,12 @@ fn a_renewed_increment_follows_those_of_its_coordinator_in_their_run() {
     let runs = |cluster: &Cluster| -> Vec<_> {
         cluster.shards[&node("a")].peek(&key).expect("the disk can be read").counter().generations().collect()
     };
-    let [(name, _, overtaker)] = runs(&cluster)[..] else { panic!("only `a` has incremented") };
+    let before = runs(&cluster);
     cluster.step("a", response);
     cluster.run(100);
     assert_eq!(cluster.replies.get(&token).map(shown).as_deref(), Some("7"), "it needs no second renewal");
-    let [(continued, _, latest)] = runs(&cluster)[..] else { panic!("it has started another run") };
-    assert_eq!(continued, name);
-    assert!(latest > overtaker, "an older timestamp would let an earlier put hide the counter");
+    // With an older timestamp, an earlier put could hide the counter. With a newer one, it could hide the next put.
+    assert_eq!(runs(&cluster), before);
 }
 
 /// The version that the delete has read is replaced meanwhile. Below the GC watermark, it then looks like a dead one.
