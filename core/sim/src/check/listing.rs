@@ -33,7 +33,7 @@ impl Checker {
             let (strict, before) = (self.overlapping() && !listing.may_be_stale.contains(key), listing.before_page);
             let slice = Position::of(key).slice();
             // Owners compare only their live dots, so a page may lack the discarded dot of a retried write.
-            let forgotten = |dot| cluster.has_forgotten(slice, dot) || self.oracle.is_live_in(key, dot, set);
+            let forgotten = |dot| cluster.has_forgotten(slice, dot) || self.oracle.is_seen_by(key, dot, set);
             let read = ReadResult { key, set, strict, region, before };
             if self.oracle.check_read(cluster.now, read, forgotten).is_some() {
                 let excused = |dot| forgotten(dot) || self.oracle.is_superseded_by_widening(key, dot, set);

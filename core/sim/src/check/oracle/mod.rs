@@ -280,9 +280,9 @@ impl Oracle {
         knows(dot) || self.keys.get(key).is_some_and(|history| history.duplicates_of(dot).any(knows))
     }
 
-    /// Returns true if a set holds this write, possibly under the dot of a retry.
-    pub(super) fn is_live_in(&self, key: &Key, dot: Dot, set: &SiblingSet) -> bool {
-        self.keys.get(key).is_some_and(|history| history.dots_of(dot).any(|dot| set.contains(dot)))
+    /// Returns true if a set has seen this write, possibly under the dot of another attempt.
+    pub(super) fn is_seen_by(&self, key: &Key, dot: Dot, set: &SiblingSet) -> bool {
+        self.keys.get(key).is_some_and(|history| history.dots_of(dot).any(|dot| set.context().covers(dot)))
     }
 
     /// Returns true if a set has seen a proposal that superseded this write only when it was widened, and shows nothing
