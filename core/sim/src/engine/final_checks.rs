@@ -237,11 +237,11 @@ impl World {
 
     pub(super) fn wait_until_stable(&mut self) -> bool {
         let unless_rejected =
-            |world: &Self| layout_disagreement(&world.cluster).filter(|_| world.rejected_joiners().is_empty());
+            |world: &Self| layout_disagreement(&world.cluster).filter(|_| world.rejected_hosts().is_empty());
         if !self.wait_for(Invariant::OneLayout, STABLE_WITHIN, unless_rejected) {
             return false;
         }
-        for host in self.rejected_joiners() {
+        for host in self.rejected_hosts() {
             self.cluster.hosts[host].installed = Release::Newest;
             self.end_process(host, ProcessState::Stopped);
             self.start(host);
@@ -251,13 +251,14 @@ impl World {
             && self.wait_for(Invariant::OneMembership, STABLE_WITHIN, |world| membership_disagreement(&world.cluster))
     }
 
-    /// Returns the nodes on the older release that were not owners yet when the upgrade finished. Their peers reject them
-    /// until an operator upgrades them.
-    fn rejected_joiners(&self) -> Vec<HostIndex> {
+    /// Returns the nodes that their peers rightly reject until an operator restarts them on the newer release. They were
+    /// not owners yet when the upgrade finished, or a pause has made them miss the restart that would end their rollback.
+    fn rejected_hosts(&self) -> Vec<HostIndex> {
         let is_rejected = |index: &HostIndex| {
             let host = &self.cluster.hosts[*index];
             self.layout().is_some_and(|layout| {
-                !layout.is_owner(&host.node) && host.max_cluster_version() < layout.cluster_version()
+                let awaits_operator = !layout.is_owner(&host.node) || host.installed == Release::Newest;
+                awaits_operator && host.max_cluster_version() < layout.cluster_version()
             })
         };
         self.present_hosts().into_iter().filter(is_rejected).collect()
