@@ -154,7 +154,7 @@ impl Checker {
                 // Most clocks of the cluster are ahead, so earlier owners may have dropped it.
                 || 2 * (0..cluster.hosts.len()).filter(|host| has_passed(*host)).count() > cluster.hosts.len()
                 // Most clocks are ahead in the coordinator's region, whose median it uses even with `regions=all`.
-                || (ahead > 1 && 2 * ahead_locally > local().count())
+                || (ahead.max(ahead_locally) > 1 && 2 * ahead_locally > local().count())
                 // The only owner of that time dropped it, and the others have pulled it without its value.
                 || (written <= self.clocks.alone_until && deadline <= self.clocks.latest_alone)
                 // It has really expired, and was dropped before an owner with a slow clock could pull it.
