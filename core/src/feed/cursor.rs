@@ -185,12 +185,26 @@ impl Cursor {
     }
 
     pub(super) fn check_gaps(&self, routing: &RoutingSnapshot) -> Result<(), FeedError> {
-        let trimmed = self.stores.values().filter(|entry| entry.is_gap()).count() as u32;
+        let trimmed = self.trimmed();
         let retired = self.retired_since(routing);
         if trimmed.saturating_add(retired) < self.gap_limit.into() {
             return Ok(());
         }
         Err(FeedError::Gaps { trimmed, retired })
+    }
+
+    /// Fails if a node's trimming alone may hide a change. A write from another region has no quorum here: its owners
+    /// may log it far apart, and each may drop it after the gaps of the others are forgotten.
+    pub(super) fn check_trim(&self, routing: &RoutingSnapshot, node: &NodeId) -> Result<(), FeedError> {
+        let is_new_gap = stays(routing, node) && !self.stores.get(&tag(node)).is_some_and(Entry::is_gap);
+        if is_new_gap && routing.rings.layout().has_several_regions() {
+            return Err(FeedError::Gaps { trimmed: self.trimmed() + 1, retired: self.retired_since(routing) });
+        }
+        Ok(())
+    }
+
+    fn trimmed(&self) -> u32 {
+        self.stores.values().filter(|entry| entry.is_gap()).count() as u32
     }
 
     /// Returns the last row of a node's log that was passed.
@@ -225,10 +239,7 @@ impl Cursor {
 
     /// Returns true if both count the same gaps under the same layout.
     pub(super) fn has_gaps_of(&self, other: &Self) -> bool {
-        let counts = |it: &Self| {
-            let gaps = it.stores.values().filter(|entry| entry.is_gap()).count();
-            (it.layout, it.retired, it.gap_limit, gaps)
-        };
+        let counts = |it: &Self| (it.layout, it.retired, it.gap_limit, it.trimmed());
         counts(self) == counts(other)
     }
 }

@@ -51,6 +51,8 @@ pub(super) struct StoreLog {
     pub(super) has_advanced: bool,
     /// True if the store has trimmed or lost rows that the reader had not passed.
     pub(super) has_gap: bool,
+    /// True if the reader's position was in a log that the store no longer has.
+    pub(super) is_lost: bool,
 }
 
 impl StoreLog {
@@ -66,6 +68,7 @@ impl StoreLog {
             has_more: false,
             has_advanced: false,
             has_gap: false,
+            is_lost: false,
         }
     }
 
@@ -104,7 +107,14 @@ impl StoreLog {
         if round.is_lost {
             // Positions in the former log say nothing about this one, so it is read from its start.
             let from_start = Self::new(Some(LogPosition::default()));
-            *self = Self { is_reached: true, has_more: true, has_advanced: true, has_gap: true, ..from_start };
+            *self = Self {
+                is_reached: true,
+                has_more: true,
+                has_advanced: true,
+                has_gap: true,
+                is_lost: true,
+                ..from_start
+            };
             return;
         }
         self.is_reached = true;

@@ -180,7 +180,11 @@ impl FeedWalk {
             // Owners respond only under the same layout. If none knows the newer one, all were restored from copies.
             return Err(if self.changes.has_reached_all { FeedError::Invalidated } else { behind.clone().into() });
         }
-        for (node, _) in self.logs.reached().filter(|(_, log)| log.has_gap) {
+        for (node, log) in self.logs.reached().filter(|(_, log)| log.has_gap) {
+            // A store logs its lost writes again when they are repaired, but not its trimmed ones.
+            if !log.is_lost {
+                self.changes.cursor.check_trim(&self.routing, node)?;
+            }
             self.changes.cursor.note_gap(&self.routing, node);
             self.changes.has_skipped = true;
         }

@@ -227,6 +227,26 @@ fn a_consumer_starts_over_whenever_changes_may_be_missing() {
 }
 
 #[test]
+fn one_trimmed_log_ends_a_cursor_only_with_several_regions_and_a_new_disk_never() {
+    let fill: fn(&mut World) = |world| world.apply(&Action::Disk { node: node("C"), fault: DiskFault::OnlyReserve });
+    let replace: fn(&mut World) = |world| {
+        crash(world, "C", CrashEffect::Lost);
+        restart(world, "C");
+    };
+    let trimmed = FeedError::Gaps { trimmed: 1, retired: 0 };
+    for (regions, disturb, expected) in [(1, fill, None), (2, fill, Some(trimmed)), (2, replace, None)] {
+        let mut world = crate::regions::cluster(&setting(3), regions);
+        retain(&mut world, DAY_S);
+        put_all(&mut world, "old");
+        follow(&mut world, "", AWAY_MS);
+        put_all(&mut world, "new");
+        disturb(&mut world);
+        assert_eq!(catch_up(&mut world), all("new"), "{regions} regions");
+        assert_eq!(consumer(&world).restarts, expected.as_slice(), "{regions} regions");
+    }
+}
+
+#[test]
 fn a_new_disk_is_one_gap_even_if_its_log_drops_the_replay() {
     let mut world = followed(3, DAY_S, AWAY_MS);
     crash(&mut world, "C", CrashEffect::Lost);

@@ -68,7 +68,7 @@ fn add(world: &mut World, name: &str) {
 }
 
 #[track_caller]
-fn cluster(setting: &Setting, count: usize) -> World {
+pub(crate) fn cluster(setting: &Setting, count: usize) -> World {
     let mut world = settled(setting);
     for (name, members) in &MEMBERS[1..count] {
         start_nodes(&mut world, name, members.len());

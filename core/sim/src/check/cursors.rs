@@ -59,10 +59,24 @@ impl CursorHazards {
         self.layouts_since(since).map(limit).min().unwrap_or(1).into()
     }
 
+    /// Returns the nodes that have rejoined with their disks. Such a log is read from its start, and may have been
+    /// trimmed long ago.
+    fn rejoined(&self, since: CleanPoint) -> BTreeSet<&NodeId> {
+        let mut rejoined = BTreeSet::new();
+        for (before, after) in self.layouts_since(since).zip(self.layouts_since(since).skip(1)) {
+            for (node, role) in after.layout().roles_in(since.region) {
+                if !before.layout().is_owner(node) && before.layout().last_store(node) == Some(role.store) {
+                    rejoined.insert(node);
+                }
+            }
+        }
+        rejoined
+    }
+
     /// Counts the stores that have left the region, and the other nodes whose disks may have dropped unread rows.
     fn gaps(&self, since: CleanPoint, age: Duration) -> usize {
         let mut departures: BTreeMap<&NodeId, usize> = BTreeMap::new();
-        let mut trimmed: BTreeSet<&NodeId> = BTreeSet::new();
+        let mut trimmed = self.rejoined(since);
         for (before, after) in self.layouts_since(since).zip(self.layouts_since(since).skip(1)) {
             for (node, role) in before.layout().roles() {
                 let has_left = after.layout().role(node).is_none_or(|now| now.store != role.store);
@@ -70,24 +84,10 @@ impl CursorHazards {
                     *departures.entry(node).or_default() += 1;
                 }
             }
-            for (node, role) in after.layout().roles_in(since.region) {
-                // Its log is read from the start, and may have been trimmed long ago.
-                let has_rejoined =
-                    !before.layout().is_owner(node) && before.layout().last_store(node) == Some(role.store);
-                if has_rejoined {
-                    trimmed.insert(node);
-                }
-            }
         }
         for (at, node, fault) in &self.disk_faults {
-            let may_drop_rows = match fault {
-                Fault::DiskLost | Fault::DiskRolledBack => *at >= since.at,
-                Fault::DiskFull => age >= FEED_RETENTION_ON_FULL_DISK,
-                // It may be noticed much later.
-                Fault::BitRot => true,
-                _ => false,
-            };
-            if may_drop_rows {
+            let has_lost_rows = matches!(fault, Fault::DiskLost | Fault::DiskRolledBack) && *at >= since.at;
+            if has_lost_rows || may_trim(*fault, age) {
                 trimmed.insert(node);
             }
         }
@@ -100,10 +100,25 @@ impl CursorHazards {
         // A cursor that has missed a node from its start reads all that this node has ever logged.
         let first = if since.at == Time::ZERO { CleanPoint::default() } else { since };
         let is_outdated = self.layouts_since(first).any(|rings| rings.layout().feed_retention() <= age);
+        let has_regions = self.layouts_since(since).any(|rings| rings.layout().has_several_regions());
+        let has_trimming_fault = self.disk_faults.iter().any(|(.., fault)| may_trim(*fault, age));
+        let is_trimmed_in_region = has_regions && (has_trimming_fault || !self.rejoined(since).is_empty());
         match error {
             FeedError::Invalidated => self.invalidates(since),
-            FeedError::Gaps { .. } => is_outdated || self.gaps(since, age) >= self.gap_limit(since),
+            FeedError::Gaps { .. } => {
+                is_outdated || is_trimmed_in_region || self.gaps(since, age) >= self.gap_limit(since)
+            }
             _ => true,
         }
+    }
+}
+
+/// Returns true if a fault may make a node trim a row of this age before its retention ends.
+fn may_trim(fault: Fault, age: Duration) -> bool {
+    match fault {
+        Fault::DiskFull => age >= FEED_RETENTION_ON_FULL_DISK,
+        // It may be noticed much later.
+        Fault::BitRot => true,
+        _ => false,
     }
 }
