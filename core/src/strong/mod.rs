@@ -276,6 +276,7 @@ impl<S: Storage> Strong<S> {
             replica.follow_clock(context)?;
             requests.follow_replica(context, replica);
         }
+        requests.forget_lost_leadership(context, membership.replica());
         let was_open = membership.row().was_open;
         leadership.follow_replica(context, membership.replica_mut(), was_open)?;
         if let Some(replica) = membership.replica_mut() {

@@ -188,9 +188,6 @@ impl Membership {
         if self.replica.take().is_some() {
             context.notify_control(FromShard::RaftMembership { is_member: false });
         }
-        if requests.leader.node() == Some(context.node()) {
-            requests.forget_leader(context.now(), None);
-        }
     }
 
     /// Drops the local replica, because it was removed from the group or because this store has lost state.

@@ -178,6 +178,14 @@ impl Requests {
         }
     }
 
+    /// Stops treating this node as the leader once it is not, also if its replica is gone. Otherwise requests would wait
+    /// for it, and it would never look for another.
+    pub(super) fn forget_lost_leadership<S>(&mut self, context: &Context<S>, replica: Option<&Replica>) {
+        if self.leader.node() == Some(context.node()) && !replica.is_some_and(Replica::is_leader) {
+            self.forget_leader(context.now(), replica);
+        }
+    }
+
     /// Records the leader that the local replica knows.
     pub(super) fn follow_replica<S>(&mut self, context: &Context<S>, replica: &Replica) {
         let (now, raft, leads) = (context.now(), &replica.raft, replica.is_ready_leader());
@@ -185,9 +193,6 @@ impl Requests {
             && (leads || leader != *context.node())
         {
             self.note_leader(now, Some(replica), replica.group(), raft.current_term(), leader);
-        }
-        if !replica.is_leader() && self.leader.node() == Some(context.node()) {
-            self.forget_leader(now, Some(replica));
         }
         if !leads {
             self.reads.cancel_stale(now, false, false);
