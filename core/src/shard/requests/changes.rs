@@ -176,7 +176,7 @@ impl<S: Storage> Coordinator<'_, S> {
         // Timestamps increase from here even if the clock is behind, because they order TTLs and the values of a field.
         let mut last = plan.after;
         if let Some(increment) = plan.increment {
-            // A new run for each such race would fill the counter.
+            // This store may have extended its run during the renewal. A new run each time would fill the counter.
             if matches!(self.missing_dots, MissingDots::Stored(_)) {
                 return Err(MintError::RunOutdated);
             }

@@ -126,8 +126,8 @@ impl<S: Storage> Coordinator<'_, S> {
 
     /// Moves a renewed increment behind what this store has written meanwhile, so that it can continue its run.
     pub(super) fn catch_up_with_run(&mut self, seen: Option<SiblingSet>) {
-        // Any other effect could undo its client's next write. Increments cannot, and asking again would starve them on
-        // a busy counter.
+        // Any other effect could undo its client's next write. An increment removes only what is already hidden, and
+        // asking again would starve it on a busy counter.
         if !self.only_increments() {
             self.end_renewals();
             return self.begin_renewing(seen);
