@@ -18,7 +18,7 @@ impl ClusterVersion {
     /// Late writes are dropped, a context says whether it covers siblings, and a TTL acts like a timely delete.
     pub const KEPT_WRITES: Self = Self(19);
     /// A cursor of the feed marks the logs of nodes that were already leaving.
-    pub(crate) const RETIRED_LOGS: Self = Self(19);
+    pub const RETIRED_LOGS: Self = Self(19);
     /// Peers prove a token also if they have certificates or a secret.
     pub const ALL_CREDENTIALS: Self = Self(19);
     /// One change can write a whole key, with its siblings and their expiry times.

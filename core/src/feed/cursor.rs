@@ -9,6 +9,7 @@ use serde::{Deserialize, Serialize};
 use xxhash_rust::xxh64::xxh64;
 
 use super::error::FeedError;
+use super::store_log::Gap;
 use crate::change_log::LogPosition;
 use crate::cluster_version::ClusterVersion;
 use crate::codec;
@@ -193,16 +194,6 @@ impl Cursor {
         Err(FeedError::Gaps { trimmed, retired })
     }
 
-    /// Fails if a node's trimming alone may hide a change. A write from another region has no quorum here: its owners
-    /// may log it far apart, and each may drop it after the gaps of the others are forgotten.
-    pub(super) fn check_trim(&self, routing: &RoutingSnapshot, node: &NodeId) -> Result<(), FeedError> {
-        let is_new_gap = stays(routing, node) && !self.stores.get(&tag(node)).is_some_and(Entry::is_gap);
-        if is_new_gap && routing.rings.layout().has_several_regions() {
-            return Err(FeedError::Gaps { trimmed: self.trimmed() + 1, retired: self.retired_since(routing) });
-        }
-        Ok(())
-    }
-
     fn trimmed(&self) -> u32 {
         self.stores.values().filter(|entry| entry.is_gap()).count() as u32
     }
@@ -220,10 +211,17 @@ impl Cursor {
     }
 
     /// Records that a node has dropped unread rows. That of a former owner does not count: the layout has done so.
-    pub(super) fn note_gap(&mut self, routing: &RoutingSnapshot, node: &NodeId) {
-        if stays(routing, node) {
-            self.stores.entry(tag(node)).or_default().state = LogState::Gap;
+    pub(super) fn note_gap(&mut self, routing: &RoutingSnapshot, node: &NodeId, gap: Gap) {
+        if !stays(routing, node) {
+            return;
         }
+        let entry = self.stores.entry(tag(node)).or_default();
+        // A write from another region has no quorum here: its owners may log it far apart, and each may trim it after
+        // the gaps of the others are forgotten. So one trimmed log may hide it.
+        if gap == Gap::Trimmed && !entry.is_gap() && routing.rings.layout().has_several_regions() {
+            self.gap_limit = 1;
+        }
+        entry.state = LogState::Gap;
     }
 
     /// Forgets all gaps, because the end of every log has been reached.

@@ -32,6 +32,15 @@ impl Round {
     };
 }
 
+/// How a store has dropped rows that the reader had not passed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Gap {
+    /// The rows are gone for good.
+    Trimmed,
+    /// The reader's position was in a log that the store no longer has. Its writes are logged again when repaired.
+    Lost,
+}
+
 #[derive(Clone, Debug)]
 pub(super) struct StoreLog {
     /// The last row that has arrived, or `None` if only the newest position is wanted.
@@ -49,10 +58,7 @@ pub(super) struct StoreLog {
     pub(super) has_more: bool,
     /// True if the last round has brought rows.
     pub(super) has_advanced: bool,
-    /// True if the store has trimmed or lost rows that the reader had not passed.
-    pub(super) has_gap: bool,
-    /// True if the reader's position was in a log that the store no longer has.
-    pub(super) is_lost: bool,
+    pub(super) gap: Option<Gap>,
 }
 
 impl StoreLog {
@@ -67,8 +73,7 @@ impl StoreLog {
             is_reached: false,
             has_more: false,
             has_advanced: false,
-            has_gap: false,
-            is_lost: false,
+            gap: None,
         }
     }
 
@@ -107,19 +112,14 @@ impl StoreLog {
         if round.is_lost {
             // Positions in the former log say nothing about this one, so it is read from its start.
             let from_start = Self::new(Some(LogPosition::default()));
-            *self = Self {
-                is_reached: true,
-                has_more: true,
-                has_advanced: true,
-                has_gap: true,
-                is_lost: true,
-                ..from_start
-            };
+            *self = Self { is_reached: true, has_more: true, has_advanced: true, gap: Some(Gap::Lost), ..from_start };
             return;
         }
         self.is_reached = true;
         self.has_more = round.has_more;
-        self.has_gap |= round.is_trimmed;
+        if round.is_trimmed {
+            self.gap.get_or_insert(Gap::Trimmed);
+        }
         // A consumer that starts now lists the keys next, and so needs no earlier row.
         let end = if self.after.is_some() { round.complete_to } else { LogPosition::MAX };
         for (position, key) in round.rows.into_iter().take_while(|(position, _)| *position <= end) {

@@ -180,13 +180,11 @@ impl FeedWalk {
             // Owners respond only under the same layout. If none knows the newer one, all were restored from copies.
             return Err(if self.changes.has_reached_all { FeedError::Invalidated } else { behind.clone().into() });
         }
-        for (node, log) in self.logs.reached().filter(|(_, log)| log.has_gap) {
-            // A store logs its lost writes again when they are repaired, but not its trimmed ones.
-            if !log.is_lost {
-                self.changes.cursor.check_trim(&self.routing, node)?;
+        for (node, log) in self.logs.reached() {
+            if let Some(gap) = log.gap {
+                self.changes.cursor.note_gap(&self.routing, node, gap);
+                self.changes.has_skipped = true;
             }
-            self.changes.cursor.note_gap(&self.routing, node);
-            self.changes.has_skipped = true;
         }
         self.changes.cursor.check_gaps(&self.routing)?;
         self.until.get_or_insert(now + limits::LIST_TIME_MAX);
