@@ -6,6 +6,7 @@ use alloc::sync::Arc;
 use alloc::vec::Vec;
 use core::time::Duration;
 
+use quorate_core::cluster_version::ClusterVersion;
 use quorate_core::feed::FeedError;
 use quorate_core::id::NodeId;
 use quorate_core::layout::Rings;
@@ -73,10 +74,37 @@ impl CursorHazards {
         rejoined
     }
 
-    /// Counts the stores that have left the region, and the other nodes whose disks may have dropped unread rows.
+    /// Returns the nodes that had left before the clean point and are owners again, if the cursor could not mark their
+    /// logs as retired. It then takes a new store for a lost log.
+    fn returned_unmarked(&self, since: CleanPoint) -> Vec<&NodeId> {
+        let Some(first) = self.layouts_since(since).next().map(Rings::layout) else { return Vec::new() };
+        if first.cluster_version() >= ClusterVersion::RETIRED_LOGS {
+            return Vec::new();
+        }
+        let owners = self.layouts_since(since).flat_map(|rings| rings.layout().roles_in(since.region));
+        let had_left = |node: &&NodeId| !first.is_owner(node) && first.last_store(node).is_some();
+        owners.map(|(node, _)| node).filter(had_left).collect()
+    }
+
+    /// Returns the nodes of the region whose logs may have been trimmed before the retention has ended.
+    fn trimmed(&self, since: CleanPoint, age: Duration) -> BTreeSet<&NodeId> {
+        let mut trimmed = self.rejoined(since);
+        for (_, node, fault) in &self.disk_faults {
+            if may_trim(*fault, age) && self.is_in_region(node, since) {
+                trimmed.insert(node);
+            }
+        }
+        trimmed
+    }
+
+    /// Returns true if a node has been an owner in the cursor's region since the clean point.
+    fn is_in_region(&self, node: &NodeId, since: CleanPoint) -> bool {
+        self.layouts_since(since).any(|rings| rings.layout().roles_in(since.region).any(|(owner, _)| owner == node))
+    }
+
+    /// Counts the stores that have left the region, and its other nodes whose disks may have dropped unread rows.
     fn gaps(&self, since: CleanPoint, age: Duration) -> usize {
         let mut departures: BTreeMap<&NodeId, usize> = BTreeMap::new();
-        let mut trimmed = self.rejoined(since);
         for (before, after) in self.layouts_since(since).zip(self.layouts_since(since).skip(1)) {
             for (node, role) in before.layout().roles() {
                 let has_left = after.layout().role(node).is_none_or(|now| now.store != role.store);
@@ -85,14 +113,16 @@ impl CursorHazards {
                 }
             }
         }
+        let mut others = self.trimmed(since, age);
+        others.extend(self.returned_unmarked(since));
         for (at, node, fault) in &self.disk_faults {
             let has_lost_rows = matches!(fault, Fault::DiskLost | Fault::DiskRolledBack) && *at >= since.at;
-            if has_lost_rows || may_trim(*fault, age) {
-                trimmed.insert(node);
+            if has_lost_rows && self.is_in_region(node, since) {
+                others.insert(node);
             }
         }
-        trimmed.retain(|node| !departures.contains_key(node));
-        departures.values().sum::<usize>() + trimmed.len()
+        others.retain(|node| !departures.contains_key(node));
+        departures.values().sum::<usize>() + others.len()
     }
 
     /// Returns true if the manual permits an error. `age` is the greatest age that an unread row may seem to have.
@@ -101,8 +131,7 @@ impl CursorHazards {
         let first = if since.at == Time::ZERO { CleanPoint::default() } else { since };
         let is_outdated = self.layouts_since(first).any(|rings| rings.layout().feed_retention() <= age);
         let has_regions = self.layouts_since(since).any(|rings| rings.layout().has_several_regions());
-        let has_trimming_fault = self.disk_faults.iter().any(|(.., fault)| may_trim(*fault, age));
-        let is_trimmed_in_region = has_regions && (has_trimming_fault || !self.rejoined(since).is_empty());
+        let is_trimmed_in_region = has_regions && !self.trimmed(since, age).is_empty();
         match error {
             FeedError::Invalidated => self.invalidates(since),
             FeedError::Gaps { .. } => {
