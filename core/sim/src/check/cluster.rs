@@ -13,7 +13,6 @@ use quorate_core::layout::{Active, LayoutId, Rings, Role};
 use quorate_core::limits;
 use quorate_core::membership::{Change, ChangeCause, ChangeKind, State};
 use quorate_core::shard::{self, Shard};
-use quorate_core::sorted::SortedSet;
 use quorate_core::storage::Space;
 
 use super::checker::Checker;
@@ -139,8 +138,7 @@ impl Checker {
     ) {
         if let EventKind::LeftoverDropped { key } = &event.kind {
             self.check_handoff(cluster, host, key);
-            let owners: SortedSet<HostIndex> = cluster.owners_of(key).into_iter().collect();
-            self.losses.hand_over(host, Some(key), |_| owners.clone());
+            self.losses.hand_over(host, Some(key), |key| cluster.heirs_of(key, host));
         }
         self.observe(cluster, event, handling);
         match &event.kind {
@@ -202,7 +200,7 @@ impl Checker {
     /// Records that a node has left the cluster. The current owners take over responsibility for its data.
     pub(crate) fn note_departure(&mut self, cluster: &Cluster, host: HostIndex) {
         if cluster.rings().is_some() {
-            self.losses.hand_over(host, None, |key| cluster.owners_of(key).into_iter().collect());
+            self.losses.hand_over(host, None, |key| cluster.heirs_of(key, host));
         }
     }
 

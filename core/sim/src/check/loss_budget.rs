@@ -105,13 +105,18 @@ impl Losses {
     }
 
     /// Adopts the budget of the new replication, also for earlier strict writes: the change has copied them to a write
-    /// quorum of `owners`. A store that lost data meanwhile may have been counted in that quorum.
-    pub(super) fn complete_change(&mut self, replication: Replication, owners: impl Fn(&Key) -> SortedSet<HostIndex>) {
+    /// quorum of their stores' `heirs`. A store that lost data meanwhile may have been counted in that quorum.
+    pub(super) fn complete_change(
+        &mut self,
+        replication: Replication,
+        heirs: impl Fn(&Key, HostIndex) -> Vec<HostIndex>,
+    ) {
         let Some(was_intact) = self.change.take() else { return };
         Self { each_write: self.each_write, at_once: self.at_once, .. } = Self::new(replication);
         for (key, promises) in self.promises.iter_mut().filter(|_| was_intact) {
             for promise in promises.iter_mut().filter(|promise| promise.is_strict && promise.lost.is_empty()) {
-                (promise.stores, promise.tolerated) = (owners(key), self.each_write);
+                promise.stores = promise.stores.iter().flat_map(|store| heirs(key, *store)).collect();
+                promise.tolerated = self.each_write;
             }
         }
     }
@@ -146,21 +151,16 @@ impl Losses {
         promises.push(AcknowledgedWrite { dot, stores, lost, tolerated: open.tolerated, is_strict });
     }
 
-    /// Records that a store has dropped one key, or all keys, because all current owners have the data. They take over
+    /// Records that a store has dropped one key, or all keys, because its `heirs` have the data. They take over
     /// its responsibility, except for a sloppy write that it has lost: its pull may have preceded the hinted handoff.
-    pub(super) fn hand_over(
-        &mut self,
-        store: HostIndex,
-        key: Option<&Key>,
-        owners: impl Fn(&Key) -> SortedSet<HostIndex>,
-    ) {
+    pub(super) fn hand_over(&mut self, store: HostIndex, key: Option<&Key>, heirs: impl Fn(&Key) -> Vec<HostIndex>) {
         let promises = self.promises.iter_mut().filter(|(of, _)| key.is_none_or(|key| key == *of));
         for (key, promises) in promises {
             let held = promises.iter_mut().filter(|promise| promise.stores.contains(&store));
             for promise in held.filter(|promise| promise.is_strict || !promise.lost.contains(&store)) {
                 promise.stores.remove(&store);
                 promise.lost.remove(&store);
-                promise.stores.extend(owners(key));
+                promise.stores.extend(heirs(key));
             }
         }
     }
@@ -342,6 +342,17 @@ mod tests {
             assert!(!was_lost || losses.lose(A, &Scope::Some, NOT_EVERYWHERE));
             losses.hand_over(A, Some(&cart()), |_| [B, C].into());
             assert_eq!(losses.lose(B, &Scope::Some, NOT_EVERYWHERE), may_lose, "strict {is_strict}, lost {was_lost}");
+        }
+    }
+
+    #[test]
+    fn a_change_of_the_replication_spreads_a_write_only_to_the_heirs_of_its_stores() {
+        for (heirs, may_lose) in [(&[A][..], false), (&[A, B, C], true)] {
+            let mut losses = promised(3, 2, 2, &[A]);
+            let replication = Replication::new(3, 1, 3).expect("valid quorums");
+            losses.begin_change(replication);
+            losses.complete_change(replication, |_, _| heirs.to_vec());
+            assert_eq!(losses.lose(A, &Scope::Store, NOT_EVERYWHERE), may_lose, "{heirs:?}");
         }
     }
 

@@ -26,7 +26,7 @@ impl Checker {
         let mut known = cluster.hosts().filter_map(|host| host.control()).map(Node::rings);
         if known.any(|rings| rings.id == newest.id && rings.is_all_settled()) {
             let replication = newest.replication().among(newest.layout().len());
-            self.losses.complete_change(replication, |key| cluster.owners_of(key).into_iter().collect());
+            self.losses.complete_change(replication, |key, store| cluster.heirs_of(key, store));
         }
     }
 }

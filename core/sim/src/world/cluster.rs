@@ -204,6 +204,17 @@ impl Cluster {
         owners.filter_map(|owner| self.index(owner)).collect()
     }
 
+    /// Returns the owners to which a rebalancing copies a host's replica of a key: those of its own region, unless that
+    /// was removed.
+    pub(crate) fn heirs_of(&self, key: &Key, host: HostIndex) -> Vec<HostIndex> {
+        let region_of = |host: HostIndex| self.region_of(self.host_name(host));
+        let mut owners = self.owners_of(key);
+        if owners.iter().any(|owner| region_of(*owner) == region_of(host)) {
+            owners.retain(|owner| region_of(*owner) == region_of(host));
+        }
+        owners
+    }
+
     /// Returns the region of a node.
     pub(crate) fn region_of(&self, node: &NodeId) -> RegionId {
         self.rings().map_or(RegionId::FIRST, |rings| rings.layout().region_id_of(node))
