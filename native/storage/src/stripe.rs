@@ -9,7 +9,7 @@ use super::table::Table;
 
 /// The number of stripes: one for each slice, and one for all other rows.
 pub(super) const STRIPES: usize = SLICES as usize + 1;
-const OTHER_ROWS: usize = SLICES as usize;
+pub(super) const OTHER_ROWS: usize = SLICES as usize;
 
 /// Rows whose slice follows from the byte after a prefix.
 struct Sliced {

@@ -5,15 +5,16 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard};
 
 use bytes::Bytes;
+use quorate_core::hash::SLICES;
 
 use super::CacheSize;
 use super::change::Change;
-use super::gaps::Gaps;
+use super::gaps::{GAPS_MAX, Gaps};
 use super::locked;
 use super::row_cache::RowCache;
 use super::rows::{self, Rows};
 use super::source::TableVersion;
-use super::stripe::{STRIPES, stripe_of};
+use super::stripe::{OTHER_ROWS, STRIPES, stripe_of};
 use super::table::{Table, Tail, Write};
 
 /// All stripes, and the cache of the rows that were read.
@@ -26,7 +27,6 @@ pub(super) struct Unflushed {
 }
 
 /// Aligned, so that two cores do not share a cache line.
-#[derive(Default)]
 #[repr(align(128))]
 struct Stripe {
     rows: Rows,
@@ -40,6 +40,20 @@ struct Stripe {
     pending: Vec<u8>,
 }
 
+impl Stripe {
+    fn new(number: usize) -> Self {
+        // The slices share a table's limit. With one each, the gaps would outgrow the cache.
+        let gaps_max = if number == OTHER_ROWS { GAPS_MAX } else { GAPS_MAX / usize::from(SLICES) };
+        Self {
+            rows: Rows::default(),
+            merging: Arc::default(),
+            merge_count: 0,
+            gaps: Table::ALL.map(|_| Gaps::new(gaps_max)),
+            pending: Vec::new(),
+        }
+    }
+}
+
 /// One locked stripe. Its methods take only keys that belong to it.
 pub(super) struct Locked<'a> {
     stripe: MutexGuard<'a, Stripe>,
@@ -51,7 +65,7 @@ pub(super) struct AllLocked<'a>(Vec<Locked<'a>>);
 
 impl Unflushed {
     pub(super) fn new(cache: CacheSize) -> Self {
-        let stripes = (0..STRIPES).map(|_| Mutex::default()).collect();
+        let stripes = (0..STRIPES).map(|number| Mutex::new(Stripe::new(number))).collect();
         Self { stripes, cache: RowCache::new(cache), pending_bytes: AtomicUsize::new(0) }
     }
 
@@ -205,6 +219,22 @@ mod tests {
         let _held = unflushed.lock(Table::Objects, &[0]);
         unflushed.add(&[write(1, 7), write(63, 7)]);
         assert_eq!(unflushed.lock(Table::Objects, &[4]).find(Table::Objects, &[4]), Some(write(1, 7).row));
+    }
+
+    #[test]
+    fn new_keys_in_all_slices_split_a_table_into_a_bounded_number_of_gaps() {
+        let unflushed = Unflushed::new(CacheSize::MIN);
+        let mut gaps = 0;
+        for slice in 0..SLICES {
+            let first = 4 * slice;
+            let mut stripe = unflushed.lock(Table::Objects, &[first]);
+            stripe.note_gap(stripe.version(Table::Objects), &[first], &vec![first + 1].into());
+            for number in 0..100 {
+                stripe.add(&Write { key: vec![first, number].into(), ..write(slice, 0) });
+            }
+            gaps += (0..100).filter_map(|number| stripe.gap_end(Table::Objects, &[first, number, 1])).count();
+        }
+        assert!((1..=GAPS_MAX).contains(&gaps), "{gaps} gaps");
     }
 
     #[test]

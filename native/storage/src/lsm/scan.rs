@@ -10,7 +10,7 @@ use lsm_tree::{InternalValue, Slice, Table};
 use prometheus::IntCounter;
 
 use crate::bits::wide;
-use crate::gaps::{GAP_TOMBSTONES, Gaps, successor};
+use crate::gaps::{GAP_TOMBSTONES, GAPS_MAX, Gaps, successor};
 use crate::locked;
 
 /// The files of one version of a tree. It keeps them from being removed.
@@ -22,7 +22,7 @@ pub(super) struct Runs {
 
 impl Runs {
     pub(super) fn new(runs: Vec<Vec<Table>>) -> Arc<Self> {
-        Arc::new(Self { runs, gaps: Mutex::default() })
+        Arc::new(Self { runs, gaps: Mutex::new(Gaps::new(GAPS_MAX)) })
     }
 
     /// Returns the newest item of each key in a range, which may be a tombstone.
