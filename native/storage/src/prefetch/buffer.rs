@@ -195,12 +195,15 @@ impl Buffer {
         }
     }
 
-    /// Drops all but the empty extents, which spare an idle node its loads.
+    /// Drops all but the empty extents of each table's latest version, which spare an idle node its loads.
     pub(super) fn expire(&mut self) {
         for generation in &mut self.0 {
             let mut extents = std::mem::take(generation).extents;
             for table in &mut extents {
-                table.retain(|_, extent| extent.rows.is_empty() && extent.error.is_none());
+                let latest = table.values().map(|extent| extent.merges).max();
+                table.retain(|_, extent| {
+                    Some(extent.merges) == latest && extent.rows.is_empty() && extent.error.is_none()
+                });
                 generation.bytes += table.len() * ENTRY_BYTES;
             }
             generation.extents = extents;
@@ -235,5 +238,23 @@ impl Buffer {
 
     pub(super) fn value(&self, pointer: Pointer) -> Option<Row> {
         self.0.iter().find_map(|generation| generation.values.get(&pointer)).cloned()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_moving_scan_leaves_only_the_empty_extent_of_the_latest_version() {
+        let version = |merges: u8| TableVersion { table: Table::Meta, merges: merges.into() };
+        let mut buffer = Buffer::default();
+        for merges in 0..100 {
+            let empty = Extent { merges: merges.into(), rows: Vec::new(), end: None, error: None };
+            buffer.extend([Entry::Extent(Table::Meta, vec![merges].into(), empty)]);
+            buffer.expire();
+        }
+        let kept: Vec<u8> = (0..100).filter(|merges| buffer.extent(version(*merges), &[*merges]).is_some()).collect();
+        assert_eq!(kept, [99]);
     }
 }
