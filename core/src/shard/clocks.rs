@@ -81,6 +81,11 @@ impl Clocks {
         self.own.at(now + self.fraction)
     }
 
+    /// Like [`Self::wall`], but rounded up to a millisecond, so that a TTL which counts from it is not cut short.
+    pub(super) fn wall_rounded_up(&self, now: Time) -> WallTime {
+        self.wall(now + Duration::from_nanos(999_999))
+    }
+
     /// Records a reading of the local clock, and returns true if it has jumped. A jump discards the other members'
     /// reports, because a time server may have stepped their clocks too.
     pub(super) fn set(&mut self, now: Time, since_epoch: Duration) -> bool {

@@ -16,9 +16,11 @@ pub fn now_ms() -> u64 {
     u64::try_from(now().as_millis()).unwrap_or(u64::MAX)
 }
 
-/// Like [`now_ms`], by the clock that decides the expiry of eventual keys.
+/// Like [`now_ms`], by the clock that decides the expiry of eventual keys. It is rounded up like the start of a TTL, so
+/// that the remaining TTL never exceeds the given one.
 pub(crate) fn corrected_ms() -> u64 {
-    now_ms().saturating_add_signed(CORRECTION_MS.load(Ordering::Relaxed))
+    let rounded_up = u64::try_from(now().as_nanos().div_ceil(1_000_000)).unwrap_or(u64::MAX);
+    rounded_up.saturating_add_signed(CORRECTION_MS.load(Ordering::Relaxed))
 }
 
 /// Records what the shards add to this host's clock.

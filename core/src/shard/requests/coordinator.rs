@@ -72,7 +72,7 @@ impl<S: Storage> Coordinator<'_, S> {
             }
             self.operation.has_unchecked_expiry = self.context.clocks.is_only_clock_in_region(self.context.effects.now);
             self.operation.stage = Stage::Queued;
-            self.operation.request.set_expiry(self.context.wall_now());
+            self.operation.request.set_expiry(self.context.clocks.wall_rounded_up(self.context.effects.now));
         }
         self.route();
     }

@@ -97,6 +97,18 @@ fn the_receiving_node_sets_the_expiry_time_by_its_own_clock() {
 }
 
 #[test]
+fn a_ttl_that_starts_within_a_millisecond_is_not_cut_short() {
+    for (fraction_us, expected_ms) in [(0, 1_000), (1, 1_001), (999, 1_001)] {
+        let (mut cluster, key) = with_strategy(Strategy::Siblings);
+        let now = BEGIN + cluster.now.as_ms();
+        cluster.step("a", Input::Wall(Duration::from_millis(now) + Duration::from_micros(fraction_us)));
+        let written = cluster.send_request("a", with_ttl(1, put(&key, "1"))).expect("a quorum stores it");
+        let deadline = written.set.live().next().and_then(|(_, version)| version.value.expires_at());
+        assert_eq!(deadline, Some(WallTime(now + expected_ms)), "{fraction_us} µs");
+    }
+}
+
+#[test]
 fn a_ttl_outside_the_limits_changes_nothing() {
     let (mut cluster, key) = with_strategy(Strategy::Siblings);
     for request in [
