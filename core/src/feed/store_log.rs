@@ -35,7 +35,7 @@ impl Round {
 /// How a store has dropped rows that the reader had not passed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Gap {
-    /// The rows are gone for good.
+    /// The rows are permanently gone.
     Trimmed,
     /// The reader's position was in a log that the store no longer has. Its writes are logged again when repaired.
     Lost,
