@@ -67,7 +67,10 @@ pub(super) struct LocalStore {
     boot: u64,
     /// The boot number that the cluster remembered for this node when the store entered it.
     inherited_boot: u64,
+    /// The tick that was last written.
     ticks: u64,
+    /// The tick to report. A later one may be lost in a crash, after which this store would look like a stale copy.
+    durable_ticks: u64,
     /// The actor under which this store voted before it was excluded and rejoined. It still has that actor's promises.
     former: Option<ActorId>,
     /// See [`Config::confirm_timeout`].
@@ -132,7 +135,8 @@ impl LocalStore {
         let timeout = config.confirm_timeout;
         // A node that is alone has a new actor, and no peer to confirm it.
         let check = IdentityCheck { is_salvaged: rows.is_salvaged, ..IdentityCheck::new(rows.minted, now, timeout) };
-        Self { nonce, boot: rows.boot, inherited_boot: 0, ticks: rows.ticks, former: rows.former, timeout, check }
+        let Rows { boot, ticks, former, .. } = *rows;
+        Self { nonce, boot, inherited_boot: 0, ticks, durable_ticks: ticks, former, timeout, check }
     }
 
     pub(super) const fn nonce(&self) -> u64 {
@@ -226,12 +230,13 @@ impl LocalStore {
             }
         }
         if self.check.ticking.take_if(|seq| context.is_durable(*seq)).is_some() {
+            self.durable_ticks = self.ticks;
             send_to_a_few(context, witnesses(&me.node, history), &self.report(me));
         }
     }
 
     const fn report(&self, me: &Member) -> NodeMessage {
-        NodeMessage::StoreIdentity { actor: me.actor, boot: self.boot, nonce: self.nonce, tick: self.ticks }
+        NodeMessage::StoreIdentity { actor: me.actor, boot: self.boot, nonce: self.nonce, tick: self.durable_ticks }
     }
 
     pub(super) fn next_wake(&self, me: &NodeId, history: &History) -> Time {

@@ -120,6 +120,32 @@ fn a_backup_from_the_last_boot_is_detected_by_its_tick() {
     assert_eq!(nodes.nodes["b"].boot(), 3, "above every boot that any member remembers");
 }
 
+/// B's responses are lost, so A keeps reporting its identity while the next tick waits for the disk.
+#[test]
+fn a_crash_that_loses_a_tick_does_not_make_a_stale_copy() {
+    for seed in 0..8 {
+        let mut world = World::new(&Setting { seed, nodes: 3, ..Setting::default() });
+        let crash = Action::Crash { node: node("A"), disk: CrashEffect::Kept };
+        let restart = Action::Restart { node: node("A") };
+        let cut = Action::Link { from: node("B"), to: node("A"), cut: true, loss_per_million: 0, latency: SECONDS(0) };
+        let disk = |fault| Action::Disk { node: node("A"), fault };
+        for (second, actions) in [
+            (10, vec![cut, crash.clone(), restart.clone()]),
+            (14, vec![disk(DiskFault::Slow { sync_max: SECONDS(600) })]),
+            (19, vec![crash, disk(DiskFault::Healthy), Action::Heal, restart]),
+        ] {
+            world.run_until(Time::ZERO + SECONDS(second));
+            for action in &actions {
+                world.apply(action);
+            }
+        }
+        drop(world.take_events());
+        world.run_until(world.now() + SECONDS(3));
+        let minted = world.take_events().into_iter().find(|event| matches!(event.kind, EventKind::ActorMinted { .. }));
+        assert!(minted.is_none(), "seed {seed}: {minted:?}");
+    }
+}
+
 #[test]
 fn confirmation_waits_two_seconds_for_a_silent_member() {
     let mut nodes = three();
