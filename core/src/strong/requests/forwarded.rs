@@ -38,13 +38,15 @@ impl<T> Recent<T> {
     }
 
     pub(super) fn insert(&mut self, origin: &Origin, value: T) {
-        if self.entries.insert(origin.clone(), value).is_none() {
-            self.order.push_back(origin.clone());
+        if self.entries.insert(origin.clone(), value).is_some() {
+            return;
         }
-        if self.order.len() > limits::STRONG_FORWARDED_MAX
+        // Evict first: one entry beyond the limit would double the queue's capacity.
+        if self.order.len() == limits::STRONG_FORWARDED_MAX
             && let Some(oldest) = self.order.pop_front()
         {
             self.entries.remove(&oldest);
         }
+        self.order.push_back(origin.clone());
     }
 }
