@@ -8,7 +8,7 @@ use bytes::Bytes;
 
 /// The number of consecutive tombstones that make a gap. Passing them costs about as much as a seek.
 pub(super) const GAP_TOMBSTONES: usize = 128;
-/// The most gaps in a table. Every new key within a gap splits it, so a long-running store reaches this limit.
+/// The most gaps in a table, which its slices share. Every new key within a gap splits it, so a long-running store reaches this limit.
 pub(super) const GAPS_MAX: usize = 1_024;
 
 /// A set of gaps, of which no two overlap or touch.

@@ -74,16 +74,20 @@ impl CursorHazards {
         rejoined
     }
 
-    /// Returns the nodes that had left before the clean point and are owners again, if the cursor could not mark their
-    /// logs as retired. It then takes a new store for a lost log.
+    /// Returns the nodes that were leaving at the clean point and have returned with a new store, if the cursor could not
+    /// mark their logs as retired. It then takes that store for a lost log.
     fn returned_unmarked(&self, since: CleanPoint) -> Vec<&NodeId> {
-        let Some(first) = self.layouts_since(since).next().map(Rings::layout) else { return Vec::new() };
-        if first.cluster_version() >= ClusterVersion::RETIRED_LOGS {
+        let Some(first) = self.layouts_since(since).next() else { return Vec::new() };
+        let layout = first.layout();
+        if layout.cluster_version() >= ClusterVersion::RETIRED_LOGS {
             return Vec::new();
         }
-        let owners = self.layouts_since(since).flat_map(|rings| rings.layout().roles_in(since.region));
-        let had_left = |node: &&NodeId| !first.is_owner(node) && first.last_store(node).is_some();
-        owners.map(|(node, _)| node).filter(had_left).collect()
+        let regional = first.in_region(since.region);
+        let in_use = regional.owners_in_use();
+        let was_leaving = |node| in_use.contains(node) && !layout.is_owner(node);
+        let roles = self.layouts_since(since).flat_map(|rings| rings.layout().roles_in(since.region));
+        let returned = roles.filter(|(node, role)| was_leaving(*node) && layout.last_store(node) != Some(role.store));
+        returned.map(|(node, _)| node).collect()
     }
 
     /// Returns the nodes of the region whose logs may have been trimmed before the retention has ended.

@@ -208,9 +208,10 @@ impl Cluster {
     /// was removed.
     pub(crate) fn heirs_of(&self, key: &Key, host: HostIndex) -> Vec<HostIndex> {
         let region_of = |host: HostIndex| self.region_of(self.host_name(host));
+        let region = region_of(host);
         let mut owners = self.owners_of(key);
-        if owners.iter().any(|owner| region_of(*owner) == region_of(host)) {
-            owners.retain(|owner| region_of(*owner) == region_of(host));
+        if owners.iter().any(|owner| region_of(*owner) == region) {
+            owners.retain(|owner| region_of(*owner) == region);
         }
         owners
     }
