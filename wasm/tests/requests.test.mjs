@@ -107,6 +107,7 @@ scenario("a transaction runs one of its branches atomically", (_, call) => {
     [{ if: [{ key: "a", value: "x" }, { key: "n", revision: 1 }], then: [{ get: "n" }, { get: "b" }] }, outcome(true, 1, entry("n", -4, 1), null)],
     [{ if: [{ key: "a", exists: false }], then: [{ get: "a" }], else: [{ delete: "n" }] }, outcome(false, 2, { deleted: true })],
     [{ then: [{ renew: "a", ttl_s: 60 }, { renew: "n", ttl_s: null }] }, outcome(true, 2, { renewed: true }, { renewed: false })],
+    [{ then: [{ renew: "a", ttl_s: 5 }, { get: "a" }] }, outcome(true, 2, { renewed: true }, { ...entry("a", "x", 1), ttl_s: 5 })],
     [{ then: [{ put: "b", value: 1 }, { add: "a" }] }, failed("invalid_argument")],
     [{ then: [{ put: "b", value: 9.223e18 }, { add: "b", amount: 9e15 }] }, failed("invalid_argument")],
     [{ then: Array(129).fill({ get: "a" }) }, failed("invalid_argument")],

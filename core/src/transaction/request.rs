@@ -163,7 +163,7 @@ pub type StrongReply = Result<StrongResponse, StrongError>;
 pub struct StrongResponse {
     /// The revision that the response reflects.
     pub revision: Revision,
-    /// The group's clock in milliseconds, which expiry times refer to.
+    /// The group's clock, which expiry times refer to, rounded up to a millisecond.
     pub clock_ms: u64,
     /// The payload.
     pub found: ResponsePayload,

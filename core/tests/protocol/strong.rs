@@ -1,6 +1,7 @@
 //! Strong keys during layout changes.
 
 mod disks;
+mod expiry;
 mod outages;
 
 use std::mem;

@@ -6,6 +6,12 @@ use crate::raft::{Log, LogId, Raft, Term};
 use crate::strong::state_machine::StateMachine;
 use crate::time::Time;
 
+/// Returns the end of the millisecond that a reading names. TTLs count from there, because a key expires at the start of
+/// a millisecond, and would otherwise do so early.
+pub(in crate::strong) const fn rounded_up(clock_ms: u64) -> u64 {
+    clock_ms.saturating_add(1)
+}
+
 /// A value of the group's clock, and the local time at which it had at least that value.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Reading {

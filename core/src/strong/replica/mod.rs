@@ -13,7 +13,7 @@
 
 mod admission;
 mod apply;
-mod clock;
+pub(super) mod clock;
 mod downtime;
 mod log_rows;
 mod metadata;
@@ -193,6 +193,11 @@ impl Replica {
     /// Returns this replica's estimate of the group's clock, in milliseconds.
     pub(super) fn clock_ms(&self, now: Time) -> u64 {
         self.clock.read(now).max(self.state_machine.state.clock_ms)
+    }
+
+    /// Returns the reading of the group's clock from which clients count TTLs.
+    pub(super) fn client_clock_ms(&self, now: Time) -> u64 {
+        clock::rounded_up(self.clock_ms(now))
     }
 
     /// Updates the snapshots for the current Raft role. Returns true if this member has just become a ready leader.

@@ -242,6 +242,7 @@ impl Requests {
         let ReadSet { versions, items, bytes } = read;
         if !members.is_empty() {
             let allows_pages = context.cluster_version() >= ClusterVersion::LARGE_COLLECTIONS;
+            let clock_ms = replica.client_clock_ms(context.now());
             let snapshot = Snapshot { clock_ms, wall: context.wall, items, has_watched_change: false, allows_pages };
             let evaluation = Evaluation { id, snapshot, programs, limits: context.program_limits() };
             context.effects.push(Output::Evaluate(Box::new(evaluation)));

@@ -10,10 +10,11 @@ use crate::raft::{Entry, LogId};
 use crate::storage::{Storage, StorageError};
 use crate::strong::context::Context;
 use crate::strong::replica::Replica;
+use crate::strong::replica::clock::rounded_up;
 use crate::strong::state_machine::{Action, Applied, StateMachine, fingerprint};
 use crate::time::WallTime;
 use crate::transaction::{
-    ResponsePayload, Revision, StrongError, StrongIdempotencyKey, StrongQuery, StrongResponse, Transaction,
+    Op, ResponsePayload, Revision, StrongError, StrongIdempotencyKey, StrongQuery, StrongResponse, Transaction,
 };
 
 /// A jump goes to the wall-clock time in microseconds. No cluster makes a million revisions per second, so that is
@@ -49,6 +50,15 @@ pub(in crate::strong) fn advance_beyond(map: &StateMachine, beyond: Revision, wa
 pub(super) fn advance_rejection(beyond: Revision) -> Option<StrongError> {
     let future = StrongError::Future { revision: beyond, last: Revision(BUMP_TARGET_MAX) };
     (beyond.0 > BUMP_TARGET_MAX).then_some(future)
+}
+
+/// Makes the TTLs of a transaction count from the [rounded-up](rounded_up) clock. Replicas add them to the reading itself.
+fn round_up_ttls(transaction: &mut Transaction) {
+    for op in transaction.then.iter_mut().chain(&mut transaction.otherwise) {
+        if let Op::Put { ttl_ms, .. } | Op::Renew { ttl_ms, .. } = op {
+            *ttl_ms = ttl_ms.map(rounded_up);
+        }
+    }
 }
 
 impl Requests {
@@ -110,6 +120,7 @@ impl Requests {
             return Ok(None);
         }
         let fingerprint = fingerprint(&transaction);
+        round_up_ttls(&mut transaction);
         let mut corrupt = Vec::new();
         for (key, error) in unreadable_keys(replica.state_machine(), &context.storage, &transaction) {
             if replica.has_intact_peer(context.now())
@@ -134,7 +145,7 @@ impl Requests {
         results: Vec<Applied>,
     ) -> Result<(), StorageError> {
         for ((log_id, _), result) in entries.iter().zip(results) {
-            let clock_ms = replica.state_machine().state.clock_ms;
+            let clock_ms = rounded_up(replica.state_machine().state.clock_ms);
             if let Applied::Programs(results) = result {
                 for result in results {
                     match (self.pending.applied(*log_id), result) {

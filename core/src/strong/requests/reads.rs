@@ -118,7 +118,7 @@ impl Requests {
         number: RequestNumber,
         values: Result<Vec<Option<Stored>>, Unread>,
     ) -> Result<(), StorageError> {
-        let (revision, clock_ms) = (replica.state_machine().state.revision, replica.clock_ms(context.now()));
+        let (revision, clock_ms) = (replica.state_machine().state.revision, replica.client_clock_ms(context.now()));
         match values {
             Ok(values) => {
                 let response = StrongResponse { revision, clock_ms, found: ResponsePayload::Values(values) };
@@ -211,7 +211,7 @@ impl Requests {
                 return Ok(());
             }
         };
-        let clock_ms = replica.clock_ms(context.now());
+        let clock_ms = replica.client_clock_ms(context.now());
         self.pending.finish(context, number, Ok(StrongResponse { revision, clock_ms, found }));
         Ok(())
     }

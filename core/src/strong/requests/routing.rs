@@ -179,7 +179,7 @@ impl Requests {
             if let (State::Forwarded { .. }, &StrongQuery::Watch { since: Some(since), .. }) =
                 (&request.state, &request.query)
             {
-                let clock_ms = _replica.map_or(0, |replica| replica.clock_ms(context.now()));
+                let clock_ms = _replica.map_or(0, |replica| replica.client_clock_ms(context.now()));
                 let events = crate::strong::state_machine::Events::none(since);
                 return self.pending.finish_watch(context, number, clock_ms, events);
             }

@@ -83,7 +83,7 @@ impl Requests {
         };
         for (number, _since) in self.pending.watching().filter(is_idle).collect::<Vec<_>>() {
             planted!(context.bugs(), WatchWithoutLeader, {
-                self.pending.finish_watch(context, number, _replica.clock_ms(now), Events::none(_since));
+                self.pending.finish_watch(context, number, _replica.client_clock_ms(now), Events::none(_since));
                 continue;
             });
             if self.pending.begin_confirming(number) {
@@ -103,7 +103,7 @@ impl Requests {
         if let Some(&Request { state: State::Watching { since }, .. }) = self.pending.get(number)
             && self.pending.watch(number).is_some_and(|watch| watch.is_confirming)
         {
-            self.pending.finish_watch(context, number, replica.clock_ms(context.now()), Events::none(since));
+            self.pending.finish_watch(context, number, replica.client_clock_ms(context.now()), Events::none(since));
         }
         Ok(())
     }
@@ -145,7 +145,7 @@ impl Requests {
         self.pending.advance_watch(number, page.upto);
         let reports = format != WatchFormat::Changes && (page.upto >= last || now >= report_at);
         if reports || !page.changes.is_empty() {
-            self.pending.finish_watch(context, number, replica.clock_ms(now), page);
+            self.pending.finish_watch(context, number, replica.client_clock_ms(now), page);
         } else if page.upto < last {
             planted!(context.bugs(), WatchCatchesUpSlowly, return Ok(()));
             self.watches.has_backlog = true;

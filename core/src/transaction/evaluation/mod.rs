@@ -31,7 +31,7 @@ impl From<Stored> for Item {
 /// The state on which a program runs.
 #[derive(Clone, Debug, Default)]
 pub struct Snapshot {
-    /// The group's clock in milliseconds.
+    /// The group's clock, rounded up to a millisecond. A key that expires at this time is still live.
     pub clock_ms: u64,
     /// The wall-clock time at that moment, on the node that evaluates.
     pub wall: WallTime,
@@ -187,7 +187,7 @@ impl Effects {
                 Write::Expire(deadline_ms) => before.map(|item| Item { deadline_ms, ..item }),
                 Write::Delete => None,
             };
-            let item = item.filter(|item| item.deadline_ms.is_none_or(|at| at > snapshot.clock_ms));
+            let item = item.filter(|item| item.deadline_ms.is_none_or(|at| at >= snapshot.clock_ms));
             if existed || item.is_some() {
                 snapshot.items.extend(item.clone().map(|item| (key.clone(), item)));
                 let change = self.changes.entry(key).or_default();

@@ -38,11 +38,12 @@ fn the_writes_of_consecutive_programs_are_combined() {
         (true, vec![put(None), put(Some(150))], vec![set("1", Some(40))]),
         (true, vec![Write::Expire(Some(150))], vec![renew(Some(40))]),
         (true, vec![Write::Expire(Some(105))], vec![renew(Some(0))]),
-        (true, vec![Write::Expire(Some(NOW_MS))], vec![delete()]),
+        (true, vec![put(Some(NOW_MS))], vec![set("1", Some(0))]),
+        (true, vec![Write::Expire(Some(NOW_MS - 1))], vec![delete()]),
         (true, vec![put(Some(150)), Write::Expire(None)], vec![set("1", None)]),
         (true, vec![Write::Delete, put(None)], vec![delete(), set("1", None)]),
         (true, vec![put(None), Write::Delete, Write::Expire(None)], vec![delete()]),
-        (false, vec![Write::Expire(Some(150)), Write::Delete, put(Some(NOW_MS))], vec![]),
+        (false, vec![Write::Expire(Some(150)), Write::Delete, put(Some(NOW_MS - 1))], vec![]),
         (false, vec![put(None), Write::Delete], vec![set("null", None), delete()]),
     ] {
         let mut executions = writes.iter().map(|write| writing("k", write.clone()));

@@ -23,8 +23,6 @@ use crate::world::{Receipt, Script};
 const LATE_MAX: Duration = Duration::from_secs(1);
 /// The hops allowed for the log entry that expires a key.
 const LATE_HOPS: u32 = 4;
-/// The tolerance for the Raft group's clock, which counts whole milliseconds.
-const ROUNDING: Duration = Duration::from_millis(2);
 /// The TTL assumed for a key that has none: longer than any run.
 const NEVER_MS: u64 = 1 << 32;
 
@@ -128,14 +126,15 @@ impl Leases {
         let lease = self.0.get(key)?.lease.filter(|lease| lease.acknowledged_at < requested_at)?;
         let left = match stored {
             Some(stored) if stored.revision > lease.revision => return None,
+            // The clock is rounded up, so the rest of its millisecond is left too.
             Some(stored) => Duration::from_millis(
-                stored.deadline_ms.map_or(NEVER_MS, |deadline_ms| deadline_ms.saturating_sub(clock_ms)),
+                stored.deadline_ms.map_or(NEVER_MS, |deadline_ms| (deadline_ms + 1).saturating_sub(clock_ms)),
             ),
             None => Duration::ZERO,
         };
         let stalled = conditions.stalled(cluster.now).saturating_sub(lease.stalled);
         let latest = lease.acknowledged_at + lease.ttl + LATE_MAX + cluster.hop() * LATE_HOPS;
-        let is_early = cluster.now + left + ROUNDING < lease.sent_at + lease.ttl
+        let is_early = cluster.now + left < lease.sent_at + lease.ttl
             && !excuses.excuse_strong(&[(Exemption::MostClocksJump, conditions.may_have_jumped(lease.sent_at))]);
         let is_late = stored.is_some()
             && requested_at + left > latest

@@ -81,7 +81,8 @@ impl Programs {
             self.excused_aborts += usize::from(!must_abort && may_abort && found.is_none());
             let (expected, writes) =
                 script.clone().run(&mut items, *clock_ms, must_abort || may_abort && found.is_none());
-            if expected != receipt || *clock_ms > entry.model.clock_ms {
+            let entry_ends_ms = entry.model.clock_ms + 1;
+            if expected != receipt || *clock_ms > entry_ends_ms {
                 return Some(format!("the reply is {receipt:?}, but running it alone finds {:?}", expected.found));
             }
             for (key, write) in writes {

@@ -185,7 +185,7 @@ impl Values {
     /// Returns true if a key has expired, but no log entry says so yet. Another node, or the next leader, could still
     /// see it.
     fn has_expired_key(&self) -> bool {
-        self.values.iter().flatten().any(|stored| stored.deadline_ms.is_some_and(|at| at <= self.clock_ms))
+        self.values.iter().flatten().any(|stored| stored.deadline_ms.is_some_and(|at| at < self.clock_ms))
     }
 }
 
