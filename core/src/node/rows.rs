@@ -133,13 +133,16 @@ impl Rows {
         start.adopt_replication(row.as_ref().and_then(HistoryRow::newest));
         let history = row.map(|row| History::from_row(row, &start.node, &start.config.cluster));
         let history = history.map(|history| history.ok_or(StartError::Row("node/layout"))).transpose()?;
-        let is_alone = history.as_ref().is_none_or(|history| history.layout().is_alone(&start.node));
         let store = read::<_, StoreRow>(storage, STORE, "node/store")?;
-        let (actor, boot, ticks) = match store {
-            Some(row) if row.node != start.node => return Err(StartError::OtherNode { owner: row.node }),
-            Some(row) if is_alone => (fresh, row.boot.saturating_add(1), row.ticks),
-            Some(row) => (row.actor, row.boot.saturating_add(1), row.ticks),
-            None => (fresh, 1, 0),
+        let (actor, boot, ticks) = match (store, &history) {
+            (Some(row), _) if row.node != start.node => return Err(StartError::OtherNode { owner: row.node }),
+            (Some(row), Some(history)) if history.layout().is_alone(&start.node) => {
+                (fresh, row.boot.saturating_add(1), row.ticks)
+            }
+            (Some(row), Some(_)) => (row.actor, row.boot.saturating_add(1), row.ticks),
+            // A store that has joined no cluster is as good as empty. With a higher boot number, a member that remembers
+            // an earlier store of this node would take it for an old copy.
+            _ => (fresh, 1, 0),
         };
         let identity = read::<_, IdentityRow>(storage, IDENTITY, "node/identity")?;
         let fits = |config: &ClusterConfig| match &history {
