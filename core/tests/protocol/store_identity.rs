@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use quorate_core::config::Config;
 use quorate_core::event::EventKind;
-use quorate_core::id::{ActorId, NodeId, Token};
+use quorate_core::id::{ActorId, NodeId, Region, Token};
 use quorate_core::layout::LayoutGossipDigest;
 use quorate_core::membership::{ChangeKind, Member, MemberUpdate, MembershipMessage, State};
 use quorate_core::message::{Envelope, Message, NodeMessage};
@@ -16,7 +16,9 @@ use quorate_core::storage::{MemoryStore, Seq};
 use quorate_core::time::Time;
 use quorate_core::view::{OutcomeView, ProcessState};
 use quorate_protocol::node;
-use quorate_sim::{Action, ClientOperation, CrashEffect, DiskFault, Invariant, LayoutChange, Setting, World};
+use quorate_sim::{
+    Action, ClientOperation, CrashEffect, DiskFault, Invariant, LayoutChange, RegionAction, Setting, World,
+};
 
 use crate::nodes::{Nodes, SECONDS, name_of, start};
 use crate::strong;
@@ -323,6 +325,58 @@ fn a_wiped_node_that_has_restarted_is_not_stale_to_a_member_that_was_down() {
     nodes.run(SECONDS(8));
     assert_eq!(actor(&nodes, "a"), wiped);
     assert!(!is_unconfirmed(&nodes, "a"));
+}
+
+/// C remembers the fourth boot of a lost store, and gets a report of the new one before it learns of it otherwise.
+#[test]
+fn a_wiped_node_that_restarts_before_it_joins_is_not_stale() {
+    let mut nodes = three();
+    for _ in 0..3 {
+        let store = nodes.stop("a");
+        begin(&mut nodes, "a", store);
+        nodes.run(SECONDS(3));
+    }
+    let away = nodes.stop("c");
+    nodes.stop("a");
+    nodes.begin_with("a", &["unreachable"], Config::default(), MemoryStore::default());
+    nodes.run(SECONDS(1));
+    let store = nodes.stop("a");
+    nodes.begin_with("a", &["b"], Config::default(), store);
+    nodes.run(SECONDS(3));
+    let joined = actor(&nodes, "a");
+    begin(&mut nodes, "c", away);
+    nodes.held = Some(("c".into(), Vec::new()));
+    nodes.run(SECONDS(3));
+    let (_, mut held) = nodes.held.take().expect("it was set");
+    held.retain(|(from, envelope)| {
+        *from == name_of("a") && matches!(envelope.message, Message::Node(NodeMessage::StoreIdentity { .. }))
+    });
+    let (from, envelope) = held.pop().expect("A retries its report");
+    nodes.step("c", Input::Message { from, envelope });
+    nodes.run(SECONDS(8));
+    assert_eq!(actor(&nodes, "a"), joined);
+}
+
+/// B owns nothing, and proposes a layout. If A decided another after its restart, it could take B's for proof of a stale
+/// copy.
+#[test]
+fn a_sole_owner_keeps_its_vote_whenever_it_crashes() {
+    let mut world = settled(&Setting { nodes: 1, ..Setting::default() });
+    let change = |at, change| Action::Layout { node: node(at), change };
+    let region = Region::new("us").expect("a valid region");
+    world.apply(&change("A", LayoutChange::Region(RegionAction::Start(region))));
+    run(&mut world, SECONDS(5));
+    let before = world.view().ring.layout_version;
+    world.apply(&change("B", LayoutChange::Weigh { node: node("A"), weight: 2.try_into().expect("not zero") }));
+    while world.view().nodes.iter().any(|view| view.layout_version == before) {
+        assert!(world.now() < Time::ZERO + SECONDS(6), "the layout is not decided");
+        let mut crashed = world.clone();
+        crashed.apply(&Action::Crash { node: node("A"), disk: CrashEffect::Kept });
+        crashed.apply(&Action::Restart { node: node("A") });
+        run(&mut crashed, SECONDS(1));
+        assert_eq!(crashed.violations(), [], "at {}", world.now());
+        world.run_until(world.now() + Duration::from_millis(2));
+    }
 }
 
 /// A message from a lost store is delayed, and arrives after those of its replacement.

@@ -24,12 +24,11 @@ impl<S: Storage> Node<S> {
 
     pub(super) fn learn_layout(&mut self, gossip: &LayoutGossip) {
         let known = self.layouts.newest();
-        let has_admitted = self.consensus.accepted(known.id()).is_some_and(|next| !next.is_alone(self.id()));
-        let was_alone = known.len() == 1 && known.is_owner(self.id()) && !has_admitted;
+        let was_alone = known.len() == 1 && known.is_owner(self.id());
         let had_peers = known.has_had_peers();
         let MergeOutcome { newer, changed } = self.layouts.merge_gossip(&self.context, gossip);
         if newer {
-            // A sole owner votes for the next owner, durably. If it learns of other owners without that vote, its
+            // A sole owner saves the next layout before it reveals its vote. If it learns of other owners from a peer, its
             // store is a stale copy. That is saved first, because the saved layout would hide it.
             let newest = self.layouts.newest();
             if was_alone && (newest.len() > 1 || newest.has_had_peers() && !had_peers) {

@@ -131,6 +131,7 @@ impl<S: Storage> Node<S> {
         match decision.verdict {
             PaxosPayload::Prepare | PaxosPayload::Accept { .. } => {
                 if let Some(response) = self.vote(decision) {
+                    self.follow_sole_vote();
                     self.context.send(from, NodeMessage::Decision(Box::new(response)));
                 }
             }
@@ -151,6 +152,16 @@ impl<S: Storage> Node<S> {
         self.report_cluster_version();
         self.consensus.save_acceptor(&mut self.context);
         Some(response)
+    }
+
+    /// Adopts the layout that this node has accepted, if no other has a vote. That must be durable before the proposer
+    /// learns of it, because a sole owner decides the next version alone when it restarts.
+    fn follow_sole_vote(&mut self) {
+        if self.layouts.newest().is_alone(self.id())
+            && let Some(layout) = self.consensus.accepted(self.layouts.id())
+        {
+            self.follow(layout.clone());
+        }
     }
 
     fn on_vote(&mut self, from: &NodeId, response: PaxosMessage) {
