@@ -125,7 +125,7 @@ pub(super) struct Rows {
 }
 
 impl Rows {
-    /// Reads the store and increments the boot number. The store gets a new actor if it is empty, or if no other node
+    /// Reads the store and increments the boot number, if it has a cluster. The store gets a new actor if it is empty, or if no other node
     /// knows it.
     pub(super) fn read<S: Storage>(storage: &S, start: &mut Start, rng: &mut Rng) -> Result<Self, StartError> {
         let fresh = ActorId(rng.u128());
@@ -156,6 +156,8 @@ impl Rows {
             return Err(StartError::OtherConfig { stored: ConfigText(stored.into()), given: ConfigText(given.into()) });
         }
         let members: MembersRow = read(storage, MEMBERS, "node/members")?.unwrap_or_default();
+        // With a higher incarnation, it would replace that earlier store's record before it could inherit its boot number.
+        let members = if history.is_some() { members } else { MembersRow::default() };
         let incarnation = members.incarnation.checked_add(1).filter(|next| *next <= INCARNATION_MAX);
         let incarnation = incarnation.ok_or(StartError::Row("node/members"))?;
         Ok(Self {

@@ -330,31 +330,34 @@ fn a_wiped_node_that_has_restarted_is_not_stale_to_a_member_that_was_down() {
 /// C remembers the fourth boot of a lost store, and gets a report of the new one before it learns of it otherwise.
 #[test]
 fn a_wiped_node_that_restarts_before_it_joins_is_not_stale() {
-    let mut nodes = three();
-    for _ in 0..3 {
+    let restart = |nodes: &mut Nodes, seeds: &[&str]| {
         let store = nodes.stop("a");
-        begin(&mut nodes, "a", store);
+        nodes.begin_with("a", seeds, Config::default(), store);
         nodes.run(SECONDS(3));
+    };
+    for (restarts_before, restarts_after) in [(0, 0), (5, 0), (5, 1)] {
+        let mut nodes = three();
+        (0..3).for_each(|_| restart(&mut nodes, &[]));
+        let away = nodes.stop("c");
+        nodes.stop("a");
+        nodes.begin_with("a", &["unreachable"], Config::default(), MemoryStore::default());
+        nodes.run(SECONDS(1));
+        (0..restarts_before).for_each(|_| restart(&mut nodes, &["unreachable"]));
+        restart(&mut nodes, &["b"]);
+        (0..restarts_after).for_each(|_| restart(&mut nodes, &[]));
+        let joined = actor(&nodes, "a");
+        begin(&mut nodes, "c", away);
+        nodes.held = Some(("c".into(), Vec::new()));
+        nodes.run(SECONDS(3));
+        let (_, mut held) = nodes.held.take().expect("it was set");
+        held.retain(|(from, envelope)| {
+            *from == name_of("a") && matches!(envelope.message, Message::Node(NodeMessage::StoreIdentity { .. }))
+        });
+        let (from, envelope) = held.pop().expect("A retries its report");
+        nodes.step("c", Input::Message { from, envelope });
+        nodes.run(SECONDS(8));
+        assert_eq!(actor(&nodes, "a"), joined, "{restarts_before} and {restarts_after} restarts");
     }
-    let away = nodes.stop("c");
-    nodes.stop("a");
-    nodes.begin_with("a", &["unreachable"], Config::default(), MemoryStore::default());
-    nodes.run(SECONDS(1));
-    let store = nodes.stop("a");
-    nodes.begin_with("a", &["b"], Config::default(), store);
-    nodes.run(SECONDS(3));
-    let joined = actor(&nodes, "a");
-    begin(&mut nodes, "c", away);
-    nodes.held = Some(("c".into(), Vec::new()));
-    nodes.run(SECONDS(3));
-    let (_, mut held) = nodes.held.take().expect("it was set");
-    held.retain(|(from, envelope)| {
-        *from == name_of("a") && matches!(envelope.message, Message::Node(NodeMessage::StoreIdentity { .. }))
-    });
-    let (from, envelope) = held.pop().expect("A retries its report");
-    nodes.step("c", Input::Message { from, envelope });
-    nodes.run(SECONDS(8));
-    assert_eq!(actor(&nodes, "a"), joined);
 }
 
 /// B owns nothing, and proposes a layout. If A decided another after its restart, it could take B's for proof of a stale
