@@ -347,6 +347,11 @@ impl History {
         points.retain(|region, _| chain.iter().any(|active| active.layout.has_region(*region)));
     }
 
+    /// Returns `true` if a layout is among the known ones.
+    pub(crate) fn contains(&self, id: LayoutId) -> bool {
+        self.chain.iter().any(|active| active.id == id)
+    }
+
     /// Returns a version for which this node and a peer have different contents, if any.
     #[must_use]
     pub(crate) fn disagreement(&self, gossip: &LayoutGossip) -> Option<u64> {
@@ -390,7 +395,7 @@ impl History {
             *self = Self { trackers, ..Self::of(&gossip.chain, cluster) };
         }
         // On another branch, the same version numbers stand for other owners.
-        if self.chain.iter().any(|active| active.id == their_id) {
+        if self.contains(their_id) {
             self.merge_points(gossip, cluster);
         }
         self.trim();

@@ -1,7 +1,7 @@
 //! Cluster events that the node itself broadcasts: membership changes, new layouts, and keys with siblings. If several
 //! nodes could announce the same event, only one does. No decision depends on an announcement.
 //!
-//! A new member announces itself, and a new layout is announced by its proposer. A death is announced by the nodes that
+//! A new member announces itself, and a layout is announced by the node that decided it. A death is announced by those that
 //! detected it, and a member's own update by the nodes that received it. These nodes wait for delays staggered by name,
 //! and skip an event that another node has announced meanwhile.
 

@@ -9,7 +9,7 @@ use super::layout_requests::{LayoutRequests, Wanted};
 use super::reconciler::BATCH_DELAY;
 use super::rows;
 use crate::id::{NodeId, Token};
-use crate::layout::{Acceptor, Ballot, Layout, LayoutId, PaxosMessage, PaxosPayload, Proposal, Step};
+use crate::layout::{Acceptor, Ballot, History, Layout, LayoutId, PaxosMessage, PaxosPayload, Proposal, Step};
 use crate::limits;
 use crate::message::NodeMessage;
 use crate::planted::planted;
@@ -78,9 +78,9 @@ impl Consensus {
     }
 
     /// Completes the requests that a new layout satisfies, and checks for the next change in this step.
-    pub(super) fn on_layout(&mut self, context: &mut Context<impl Storage>, layout: LayoutId) {
+    pub(super) fn on_layout(&mut self, context: &mut Context<impl Storage>, history: &History) {
         self.check_at = context.now();
-        self.requests.complete(context, layout);
+        self.requests.complete(context, history);
     }
 
     pub(super) fn next_wake(&self) -> Time {

@@ -92,8 +92,11 @@ impl LayoutRequests {
     }
 
     /// Completes the requests that a new layout satisfies.
-    pub(super) fn complete(&mut self, context: &mut Context<impl Storage>, layout: LayoutId) {
-        while self.queue.front().is_some_and(|request| request.wanted == Some(layout)) {
+    pub(super) fn complete(&mut self, context: &mut Context<impl Storage>, history: &History) {
+        // It need not be the newest, because several layouts can arrive together.
+        while let Some(layout) =
+            self.queue.front().and_then(|request| request.wanted).filter(|id| history.contains(*id))
+        {
             self.respond_to_oldest(context, Ok(layout));
         }
     }

@@ -53,6 +53,36 @@ fn a_change_also_admits_pending_voters_because_too_few_might_remain_afterwards()
     assert_eq!(voters(&nodes, "D"), ["A", "B", "D", "E"]);
 }
 
+/// A hears nothing after its accept requests, while the others complete its layout and decide the next.
+#[test]
+fn a_change_succeeds_although_its_node_learns_of_it_together_with_the_next() {
+    let mut nodes = five_nodes_with_wiped(&[]);
+    let weigh = |name| LayoutRequest::Changes {
+        base: None,
+        changes: vec![Change::Adjust { node: name_of(name), zone: None, weight: NonZeroU16::new(2) }].into(),
+    };
+    let version = |nodes: &Nodes| nodes.nodes["B"].rings().id.version;
+    let before = version(&nodes);
+    request_change(&mut nodes, "A", weigh("A"));
+    let is_accept = |(.., envelope): &(String, NodeId, Envelope)| {
+        let Message::Node(NodeMessage::Decision(decision)) = &envelope.message else { return false };
+        matches!(decision.verdict, PaxosPayload::Accept { .. })
+    };
+    while !nodes.in_flight.iter().any(is_accept) {
+        let (to, from, envelope) = nodes.in_flight.pop_front().expect("A proposes");
+        nodes.step(&to, Input::Message { from, envelope });
+    }
+    nodes.held = Some(("A".into(), Vec::new()));
+    nodes.run(SECONDS(5));
+    request_change(&mut nodes, "B", weigh("B"));
+    nodes.run(SECONDS(1));
+    assert_eq!(version(&nodes), before + 2);
+    nodes.held = None;
+    nodes.run(SECONDS(3));
+    let versions: Vec<_> = nodes.changed.iter().map(|(_, result)| result.clone().map(|id| id.version)).collect();
+    assert_eq!(versions, [Ok(before + 2), Ok(before + 1)]);
+}
+
 #[test]
 fn too_many_pending_changes_are_rejected() {
     let mut nodes = five_nodes_with_wiped(&["A", "B", "C"]);

@@ -60,9 +60,9 @@ impl<S: Storage> Node<S> {
         let before = self.layouts.rings().layout();
         self.peer_stores.note_replaced(&mut self.context, &self.membership, before, self.layouts.newest());
         self.save_layout();
+        self.consensus.on_layout(&mut self.context, self.layouts.history());
         self.update_progress();
         self.reconciler.restart_delay();
-        self.consensus.on_layout(&mut self.context, self.layouts.id());
         self.local_store.check_with_new_owners(&self.context, self.layouts.history());
         self.departure.on_layout(&mut self.context, self.membership.me(), self.layouts.newest());
         self.layouts.gossip_now(&mut self.context, &self.membership);
